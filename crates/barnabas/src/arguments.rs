@@ -38,7 +38,8 @@ fn shown(word: &str, arguments: &[OsString]) -> String {
 
 /// The flags of a command with their dashes, without those of its subcommands.
 pub fn flags(command: &clap::Command) -> Vec<String> {
-    let names = command.get_arguments().filter_map(clap::Arg::get_long);
+    let names =
+        command.get_arguments().filter(|argument| !argument.is_hide_set()).filter_map(clap::Arg::get_long);
     let version = command.get_version().map(|_| "version");
     names.chain(["help"]).chain(version).map(|name| format!("--{name}")).collect()
 }

@@ -18,6 +18,7 @@ mod kerberos;
 mod links;
 mod log_file;
 mod missing_tools;
+mod mistakes;
 mod names;
 mod node;
 mod panics;
@@ -31,6 +32,7 @@ mod services;
 mod stop;
 mod storage;
 mod streams_demo;
+mod temporary;
 mod zookeeper;
 
 #[cfg(not(debug_assertions))]
@@ -116,6 +118,9 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         }
         "zookeeper-server-start" | "zookeeper-server-stop" => zookeeper::run(),
         "-V" | "--version" | "version" => {
+            if arguments.iter().skip(1).any(|word| word != "--help") {
+                server::node::warn("the arguments after version have no effect");
+            }
             println!("barnabas {}", env!("CARGO_PKG_VERSION"));
             ExitCode::SUCCESS
         }

@@ -9,6 +9,7 @@ Run a node:
   server [FILE] [--override KEY=VALUE]...   starts a node. Without FILE, it listens on 127.0.0.1:9092 and
                                             keeps its data in the user's data folder, as plain `barnabas` does
          [--port PORT] [--data DIR]         another port and another folder, as a second node needs
+         [--temporary]                      for tests: free ports, no data left behind, the addresses as JSON
   check-config FILE                         checks a properties file without starting a node
   secure --host HOST                        creates a cluster with TLS, logins and ACLs, on one machine or several
   server-stop                               shuts down the nodes on this machine

@@ -3,15 +3,19 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
+use std::sync::Arc;
 
 use clap::Parser;
 use server::configuration::secrets::{suggests_secret, without_value};
 use server::configuration::{ConfigurationValues, environment_variables};
 use server::process::ProcessEnd;
+use server::services::NodeHandle;
 use server::start_check::{self, Startable};
 
+use crate::daemon::{self, Progress, Reporter};
 use crate::services::{AUTO, NodeServices};
-use crate::{daemon, log_file, schema_registry};
+use crate::temporary::Temporary;
+use crate::{log_file, mistakes, schema_registry};
 
 /// Starts a node in the foreground. Ctrl-C, SIGTERM or SIGHUP shuts it down cleanly.
 #[derive(Parser)]
@@ -19,6 +23,7 @@ use crate::{daemon, log_file, schema_registry};
   barnabas server
   barnabas server --port 19092 --data second
   barnabas server --schema-registry --connect
+  barnabas server --temporary
   barnabas server config/server.properties
   barnabas server config/server.properties --override log.dirs=/data --override num.partitions=3
   barnabas server --override barnabas.console.listener=127.0.0.1:18080
@@ -30,9 +35,15 @@ pub struct Start {
     file: Option<PathBuf>,
     #[command(flatten)]
     overrides: Overrides,
-    /// Runs in the background. The default log file is $LOG_DIR/kafkaServer.out
+    /// For tests: takes free ports and a temporary directory, prints the addresses as one line of JSON when it is ready,
+    /// and stops when the program that has started it ends
+    #[arg(long, conflicts_with_all = ["file", "data", "daemon"])]
+    temporary: bool,
+    /// Runs in the background, and returns when the node is ready. The default log file is $LOG_DIR/kafkaServer.out
     #[arg(long, group = "to_file")]
     daemon: bool,
+    #[arg(long, hide = true)]
+    report_progress: bool,
     /// Writes the output to this file, which is rotated when it is full and at midnight UTC
     #[arg(long, value_name = "FILE", group = "to_file", overrides_with = "log_file")]
     log_file: Option<PathBuf>,
@@ -54,6 +65,9 @@ pub struct Overrides {
     /// Runs a Kafka Connect worker too, on 127.0.0.1:8083 unless connect.listeners is set
     #[arg(long)]
     connect: bool,
+    /// Runs a file that was written for Kafka with ZooKeeper, as a cluster of one node
+    #[arg(long, requires = "file")]
+    single_node: bool,
     /// Overrides a value of the file; can be repeated
     #[arg(long = "override", value_name = "KEY=VALUE")]
     values: Vec<String>,
@@ -87,10 +101,16 @@ pub fn start(arguments: Vec<OsString>) -> ExitCode {
     let start: Start = crate::arguments::parse(arguments.clone());
     let outcome = if start.daemon {
         arguments.retain(|word| word != "--daemon");
+        // The node repeats these in its log, and reports its errors itself. A pipe can be read only once.
+        if start.file.as_deref().is_none_or(Path::is_file)
+            && let Ok(given) = given(start.file.as_ref(), &start.overrides)
+        {
+            warn_all(&warnings(&given));
+        }
         let log = start.log_file.unwrap_or_else(|| daemon::default_log("kafkaServer.out"));
-        daemon::start("server", &arguments[1..], &log).map(drop)
+        daemon::start_and_wait("server", &arguments[1..], &log)
     } else {
-        log_file::run_with(start.log_file.as_deref(), start.log_limits, || run(&start))
+        run_in_foreground(&start)
     };
     exit_code(outcome)
 }
@@ -100,10 +120,48 @@ pub fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
     outcome.map_or_else(|error| fail(&format!("{error:#}")), |()| ExitCode::SUCCESS)
 }
 
-fn run(start: &Start) -> anyhow::Result<()> {
-    let mut given = given(start.file.as_ref(), &start.overrides).map_err(anyhow::Error::msg)?;
+fn run_in_foreground(start: &Start) -> anyhow::Result<()> {
+    // Both keep the standard output that the log file replaces.
+    let reporter = Reporter::new(start.report_progress)?;
+    let temporary = start.temporary.then(Temporary::new).transpose()?;
+    log_file::run_with(start.log_file.as_deref(), start.log_limits, || {
+        run(start, &reporter, temporary.as_ref())
+    })
+}
+
+fn run(start: &Start, reporter: &Reporter, temporary: Option<&Temporary>) -> anyhow::Result<()> {
+    let given = match temporary {
+        Some(temporary) => given_for_temporary(temporary, &start.overrides),
+        None => given(start.file.as_ref(), &start.overrides),
+    };
+    let mut given = given.map_err(anyhow::Error::msg)?;
+    warn_all(&mistakes::of_named_files(&given));
+    if let Err(error) = given.check() {
+        // A warning may name the cause, such as a separator that hides a required key.
+        warn_all(&given.warnings());
+        return Err(error.into());
+    }
     let services = NodeServices::reserve(&mut given)?;
-    check_end(server::node::run(&given, &|node| services.start(node), &|| {})?)
+    let start_services = |node: &Arc<NodeHandle>| {
+        let lines = services.start(node)?;
+        if let Some(temporary) = temporary {
+            temporary.announce(node, &lines)?;
+        }
+        let is_alone = server::is_only_controller(&node.config);
+        reporter.report(if is_alone { Progress::StartedAlone } else { Progress::Started });
+        Ok(lines)
+    };
+    check_end(server::node::run(&given, &start_services, &|| reporter.report(Progress::Ready))?)
+}
+
+fn warnings(given: &ConfigurationValues) -> Vec<String> {
+    [given.warnings(), mistakes::of_named_files(given)].concat()
+}
+
+fn warn_all(warnings: &[String]) {
+    for warning in warnings {
+        server::node::warn(warning);
+    }
 }
 
 /// Returns `Ok` if the node stopped normally, or an error with the reason if it failed.
@@ -120,7 +178,7 @@ pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
         Ok(given) => given,
         Err(message) => return fail(&message),
     };
-    for warning in given.warnings() {
+    for warning in warnings(&given) {
         println!("warning: {warning}");
     }
     let name = file.display().to_string();
@@ -155,7 +213,7 @@ fn describe(file: &str, startable: &Startable) -> String {
 }
 
 pub fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<ConfigurationValues, String> {
-    let mut given = match file {
+    let given = match file {
         Some(path) => {
             let bytes =
                 std::fs::read(path).map_err(|error| format!("{}: {error}", shown(path, overrides)))?;
@@ -163,6 +221,26 @@ pub fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<Configurat
         }
         None => ConfigurationValues::standard(&data_folder()),
     };
+    with_overrides(given, overrides, overrides.data.as_deref())
+}
+
+fn given_for_temporary(temporary: &Temporary, overrides: &Overrides) -> Result<ConfigurationValues, String> {
+    if overrides.values.iter().any(|text| text.trim_start().starts_with("log.dirs")) {
+        return Err("--temporary chooses log.dirs itself. TMPDIR says where".to_owned());
+    }
+    let mut given = ConfigurationValues::standard(temporary.directory());
+    for setting in Temporary::settings(overrides.schema_registry, overrides.connect) {
+        given.add_override(setting).map_err(|error| error.to_string())?;
+    }
+    // As with --data, KAFKA_LOG_DIRS must not lead a test to real data.
+    with_overrides(given, overrides, Some(&temporary.directory().to_string_lossy()))
+}
+
+fn with_overrides(
+    mut given: ConfigurationValues,
+    overrides: &Overrides,
+    data: Option<&str>,
+) -> Result<ConfigurationValues, String> {
     given.add_environment(environment_variables().map_err(|error| error.to_string())?);
     for text in &overrides.values {
         given.add_override(text).map_err(|error| error.to_string())?;
@@ -174,7 +252,10 @@ pub fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<Configurat
     if overrides.connect {
         given.add_override(&format!("{}=true", crate::connect::ENABLE)).map_err(|error| error.to_string())?;
     }
-    if let Some(folder) = &overrides.data {
+    if overrides.single_node {
+        given.make_single_node().map_err(|error| error.to_string())?;
+    }
+    if let Some(folder) = data {
         given.set_data(folder).map_err(|error| error.to_string())?;
     }
     given.resolve().map_err(|error| error.to_string())?;

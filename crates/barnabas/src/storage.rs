@@ -64,10 +64,15 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     let Some((command, rest)) = words.split_first() else { return refuse("too few arguments") };
     let outcome = match command.as_str() {
         "random-uuid" => {
+            if !rest.is_empty() {
+                eprintln!("WARN The arguments after random-uuid have no effect.");
+            }
             println!("{}", format::random_id());
             return ExitCode::SUCCESS;
         }
-        "info" | "format" | "version-mapping" | "feature-dependencies" => Words::parse(rest),
+        "info" | "format" | "version-mapping" | "feature-dependencies" => {
+            Words::parse(rest).inspect(|words| words.warn_of_unused(command))
+        }
         other => Err(tools::spelling::invalid_choice(other, &COMMANDS)),
     };
     match outcome {
@@ -131,6 +136,18 @@ impl Words {
         Ok(found)
     }
 
+    fn warn_of_unused(&self, command: &str) {
+        let is_used = |name: &str| match command {
+            "info" => name == "--config",
+            "version-mapping" => name == "--release-version",
+            "feature-dependencies" => name == "--feature",
+            _ => true,
+        };
+        for (name, _) in self.0.iter().filter(|(name, _)| !is_used(name)) {
+            eprintln!("WARN The option {name} has no effect with {command}.");
+        }
+    }
+
     fn all(&self, name: &str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |(given, _)| *given == name).map(|(_, value)| value.as_str())
     }
@@ -153,6 +170,9 @@ fn given(words: &Words) -> Result<ConfigurationValues, ExitCode> {
         }
         Err(error) => return Err(fail(&format!("{path}: {error}"))),
     };
+    for warning in text::mistakes::warnings(Path::new(path), &bytes) {
+        eprintln!("WARN {warning}");
+    }
     let given = ConfigurationValues::file(Path::new(path), &bytes)
         .and_then(|mut given| given.resolve().map(|()| given));
     given.map_err(|error| fail(&error.to_string()))

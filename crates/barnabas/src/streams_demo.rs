@@ -21,7 +21,6 @@ const DEFAULTS: [(&str, &str); 3] = [
 ];
 
 const EXAMPLES: &str = "Examples:
-  barnabas topics create streams-plaintext-input
   barnabas streams-demo word-count
   barnabas streams-demo word-count --bootstrap-server kafka-1:9092
   barnabas streams-demo word-count --command-config client.properties";
@@ -77,6 +76,7 @@ fn count_words(connection: Connection) -> Result<()> {
     properties.extend(connection.bootstrap_server.map(|servers| ("bootstrap.servers".to_owned(), servers)));
     let login = file.map(|file| format!(" --command-config {}", quoted(&file))).unwrap_or_default();
     let flags = format!("--bootstrap-server {}{login}", properties["bootstrap.servers"]);
+    create_topics(&properties);
     let (first_steps, told) = (first_steps(&flags), std::sync::Once::new());
     let config = Config::from_properties(properties).on_status(move |_, status| {
         if status == Status::Running {
@@ -88,7 +88,7 @@ fn count_words(connection: Connection) -> Result<()> {
     streams.stop_on_signal()?;
     match streams.wait() {
         Err(RunError::MissingSourceTopics(_)) => bail!(
-            "the topic {INPUT} does not exist. Create the demo's topics, then start it again:\n  \
+            "the topic {INPUT} does not exist and could not be created. Create the demo's topics, then start it again:\n  \
              {program} topics create {INPUT} {flags}\n  \
              {program} topics create {OUTPUT} --config cleanup.policy=compact {flags}",
             program = program()
@@ -97,9 +97,18 @@ fn count_words(connection: Connection) -> Result<()> {
     }
 }
 
+/// The demo goes on after a failure, because the topics may exist although this user may not create them.
+fn create_topics(properties: &Properties) {
+    let compacted = [("cleanup.policy", "compact")];
+    if let Err(reason) = tools::create_missing_topics(properties, &[(INPUT, &[]), (OUTPUT, &compacted)]) {
+        server::node::warn(&format!("cannot create the demo's topics: {reason}"));
+    }
+}
+
 fn properties(file: Option<PathBuf>) -> Result<Properties> {
     let mut properties = Properties::from(DEFAULTS.map(|(key, value)| (key.to_owned(), value.to_owned())));
     if let Some(path) = file {
+        crate::mistakes::warn(&path);
         let bytes = std::fs::read(&path).with_context(|| path.display().to_string())?;
         properties.extend(client::parse_properties(&bytes).with_context(|| path.display().to_string())?);
     }

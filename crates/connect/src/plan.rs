@@ -134,6 +134,12 @@ impl Plan {
     /// Prints the warnings and the address to standard error, and runs until SIGINT or SIGTERM. Standard output is left to
     /// the connectors.
     pub fn run(self) -> Result<(), String> {
+        self.run_with(|| {})
+    }
+
+    /// Like `run`, and calls `on_start` once the listeners are bound.
+    #[doc(hidden)]
+    pub fn run_with(self, on_start: impl FnOnce()) -> Result<(), String> {
         let say = |text: String| drop(writeln!(std::io::stderr(), "{text}"));
         self.warnings.iter().for_each(|warning| say(format!("barnabas: warning: {warning}")));
         let flows: Vec<String> = self.flows.iter().filter_map(Flow::mirror_name).map(str::to_owned).collect();
@@ -145,6 +151,7 @@ impl Plan {
             Some(url) if flows.is_empty() => say(format!("Kafka Connect: {url}")),
             _ => say(format!("MirrorMaker: {}", flows.join(", "))),
         }
+        on_start();
         connect.run_until_signal()
     }
 }

@@ -12,6 +12,7 @@ mod likely_mistakes;
 mod open_listeners;
 mod resolve_values;
 pub mod secrets;
+mod zookeeper;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -44,7 +45,7 @@ pub enum ValueSource {
     File(PathBuf, usize),
     Environment(String),
     Override,
-    /// `--port` or `--data`.
+    /// `--port`, `--data` or `--single-node`.
     Flag(&'static str),
     /// The built-in configuration of a node that is started without a file.
     Default,
@@ -92,8 +93,8 @@ pub struct ConfigurationValues {
     values: BTreeMap<String, (String, ValueSource)>,
     /// For each value in the file that Java would decode differently than Barnabas does, the value that Java would get.
     java_values: BTreeMap<String, String>,
-    /// Warnings about lines of the file that are not valid UTF-8, variables without a value, and environment variables
-    /// that look like a misspelled setting.
+    /// Warnings about lines of the file that are suspicious or not valid UTF-8, variables without a value, and
+    /// environment variables that look like a misspelled setting.
     read_warnings: Vec<String>,
     /// For each setting whose value contains a variable that could not be resolved, the reason why.
     unresolved: BTreeMap<String, String>,
@@ -121,6 +122,9 @@ impl ConfigurationValues {
                 given.read_warnings.extend(warning.map(|text| format!("{place}: {text}")));
                 continue;
             }
+            given
+                .read_warnings
+                .extend(text::mistakes::warning(&entry).map(|text| format!("{place}: {text}")));
             if entry.is_latin_1 {
                 let text = "is not valid UTF-8 and is read as Latin-1, as in Kafka. Save the file as UTF-8";
                 given.read_warnings.push(format!("{place}: {} {text}", entry.key));
@@ -195,30 +199,6 @@ impl ConfigurationValues {
             return Err(Invalid { place: self.place_text(Some(METRICS_LISTENER)), message });
         }
         Ok(config)
-    }
-
-    /// Refuses a configuration that was written for a ZooKeeper-based Kafka (before version 4), or for ZooKeeper
-    /// itself.
-    fn refuse_zookeeper(&self) -> Result<(), Invalid> {
-        let is_given = |key: &str| self.values.contains_key(key);
-        if is_given("process.roles") {
-            return Ok(());
-        }
-        if is_given("zookeeper.connect") {
-            let message = "zookeeper.connect: ZooKeeper is no longer supported. Set process.roles, node.id, \
-                           controller.listener.names and controller.quorum.bootstrap.servers as in \
-                           config/server.properties, or start without a file";
-            return Err(self.invalid("zookeeper.connect", message.to_owned()));
-        }
-        if is_given("clientPort") || is_given("dataDir") || self.source.ends_with("zookeeper.properties") {
-            let message = format!(
-                "this file is for ZooKeeper, and there is no ZooKeeper any more: the nodes store the cluster's metadata \
-                 themselves. Start a node with server.properties instead, or without a file: {} server",
-                crate::example_commands::program()
-            );
-            return Err(Invalid { place: self.source.clone(), message });
-        }
-        Ok(())
     }
 
     /// Chooses which source to blame in the error message when the settings in `names` contradict each other. The
@@ -403,16 +383,6 @@ mod tests {
                  the number of threads",
                 "server.properties:3: log.preallocate has no effect: files are not preallocated",
             ]
-        );
-    }
-
-    #[test]
-    fn a_file_for_zookeeper_says_what_to_do() {
-        let error = file("broker.id=0\nzookeeper.connect=localhost:2181\n").check().unwrap_err().to_string();
-        assert!(
-            error
-                .starts_with("server.properties:2: zookeeper.connect: ZooKeeper is no longer supported. Set"),
-            "{error}"
         );
     }
 

@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Result, bail};
 use metadata::configs::StaticConfig;
 use platform::FileSystem;
+use text::mistakes::{self, Mistake};
 
 use crate::directories::{is_formatted, paths};
 use crate::example_commands::{program, quoted};
@@ -58,7 +59,8 @@ pub fn unmounted_but_formatted(
 }
 
 /// Determines whether the node or the operator must format the log directories. Fails if a directory is unformatted and
-/// its disk is not mounted, because the data is on that disk. Also fails if a new directory is not empty.
+/// its disk is not mounted, because the data is on that disk. Also fails if a new directory is not empty, or has a
+/// suspicious name.
 pub fn formatting(
     config: &StaticConfig,
     file: &str,
@@ -78,6 +80,12 @@ pub fn formatting(
         return Ok(Formatting::Done);
     }
     let command = format_command(config, file);
+    if let Some((key, value, mistake)) = suspicious_directory(config) {
+        bail!(
+            "{key} is {value}: {mistake}. Such a directory is not formatted automatically. If you do mean this name, \
+             format it first: {command}"
+        );
+    }
     if !config.bool(FORMAT_ON_START) {
         let reason = format!(
             "No readable meta.properties files found in {}, and {FORMAT_ON_START} is false: is a disk missing? To start a \
@@ -104,6 +112,15 @@ pub fn formatting(
         servers.collect::<String>()
     );
     Ok(Formatting::ByOperator { reason, command })
+}
+
+/// A setting whose directory is probably not the one that was meant. A node would start there without its data.
+fn suspicious_directory(config: &StaticConfig) -> Option<(&str, &str, Mistake)> {
+    let data = if config.given.contains_key("log.dirs") { "log.dirs" } else { "log.dir" };
+    [data, "metadata.log.dir"].into_iter().find_map(|key| {
+        let value = config.given.get(key)?;
+        Some((key, value.as_str(), mistakes::in_value(key, value)?))
+    })
 }
 
 /// Returns the command that formats the log directories of a new node. All nodes of a cluster need the same cluster id.

@@ -8,6 +8,7 @@ mod fault;
 #[cfg(feature = "json")]
 pub mod json;
 pub mod log_filter;
+pub mod mistakes;
 pub mod pattern;
 mod plural;
 pub mod properties;

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use platform::Random;
 use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, random_bytes};
 use text::variables::{self, Environment};
-use text::{json, properties};
+use text::{json, mistakes, properties};
 
 const PROPERTIES: &str = "# a node
 node.id : 1
@@ -76,6 +76,7 @@ fn damaged_files_give_a_result_or_an_error_with_a_line() {
             Ok(entries) => assert!(entries.iter().all(|entry| (1..=lines).contains(&entry.line))),
             Err(fault) => assert!((1..=lines).contains(&fault.line)),
         }
+        assert!(mistakes::warnings("f".as_ref(), &bytes).len() <= lines);
         let bytes = damaged(JSON, random);
         let (parsed, peak) = peak_of(|| json::parse(&bytes));
         assert!(peak <= 200 * bytes.len() + 4096, "{peak} bytes");

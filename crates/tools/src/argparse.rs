@@ -155,6 +155,11 @@ impl Arguments {
                     rest = remaining;
                 }
                 check_values(argument, &values)?;
+            } else if values.iter().any(|value| value != "true") {
+                eprintln!(
+                    "WARN The option {} takes no value, and is on whenever it is given.",
+                    argument.name
+                );
             }
             parsed.given.push((argument.name, values));
         }
@@ -170,7 +175,11 @@ impl Arguments {
 
     /// The last value given for an argument.
     pub fn value(&self, name: &str) -> Option<&str> {
-        self.values(name).last().copied()
+        let values = self.values(name);
+        if values.windows(2).any(|pair| pair[0] != pair[1]) {
+            crate::java::warn(&format!("Only the last {name} has an effect."));
+        }
+        values.last().copied()
     }
 
     pub fn values(&self, name: &str) -> Vec<&str> {

@@ -167,7 +167,10 @@ fn api_versions(arguments: &Arguments) -> Result<(), ToolExit> {
                 Ok(connection) => {
                     say!("{name} -> (\n{}\n)", rows(&connection.versions().api_keys).join(",\n"))
                 }
-                Err(error) => say!("{name} -> ERROR: {}", java_text(&error)),
+                Err(error) => {
+                    crate::tool_exit::note_failure();
+                    say!("{name} -> ERROR: {}", java_text(&error));
+                }
             }
         }
         Ok(())

@@ -1,8 +1,9 @@
 //! Connects the tools to the cluster that is specified by --bootstrap-server, --command-config and --command-property.
 //! `BARNABAS_COMMAND_CONFIG` names the file of every command that has no --command-config.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use std::sync::{Mutex, PoisonError};
 
 use client::{ClientKind, Cluster, ClusterOptions, Properties, ShareConsumer};
 
@@ -49,7 +50,18 @@ pub fn properties_file(path: &str) -> Result<Properties, ToolExit> {
         };
         ToolExit::error(format!("java.nio.file.{class}: {path}"))
     })?;
-    client::parse_properties(&bytes).map_err(|error| ToolExit::error(format!("{path}: {error}")))
+    parse_properties(path, &bytes).map_err(|error| ToolExit::error(format!("{path}: {error}")))
+}
+
+/// Parses the bytes of the file at `path`, and warns of its suspicious lines. A tool may read its file several times.
+pub fn parse_properties(path: &str, bytes: &[u8]) -> Result<Properties, client::Error> {
+    static CHECKED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+    if CHECKED.lock().unwrap_or_else(PoisonError::into_inner).insert(path.to_owned()) {
+        for warning in text::mistakes::warnings(path.as_ref(), bytes) {
+            eprintln!("WARN {warning}");
+        }
+    }
+    client::parse_properties(bytes)
 }
 
 /// Replaces the Java exception class in an error of `properties_file` by plain words.

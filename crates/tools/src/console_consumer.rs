@@ -115,7 +115,8 @@ async fn print(consumer: &mut Consumer, settings: &Settings, written: &mut u64) 
             *written += 1;
             write(&mut out, &settings.formatter, &record, settings.skip_on_error)?;
         }
-        if out.flush().is_err() {
+        if let Err(error) = out.flush() {
+            crate::output::note_write_failure(&error);
             eprintln!("Unable to write to standard out, closing consumer.");
             break;
         }

@@ -2,7 +2,7 @@
 
 mod reader;
 
-use std::io::{BufRead, IsTerminal, Write};
+use std::io::{IsTerminal, Write};
 use std::pin::pin;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -14,8 +14,9 @@ use client::{
 use tokio::sync::mpsc::{Receiver, Sender};
 
 use crate::interrupted::{interrupted, interrupted_again};
+use crate::lines::Lines;
 use crate::options::{self, CommandLine, OptionDefinition, Parsed, flag, integer, long, text};
-use crate::{ToolExit, connecting, java, without_effect};
+use crate::{ToolExit, connecting, java, tool_exit, without_effect};
 use reader::LineReader;
 
 const OPTIONS: &[OptionDefinition] = &[
@@ -111,7 +112,9 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
     let config = client::ProducerConfig::from_properties(&properties).map_err(thrown)?;
     let sync = parsed.has("sync");
-    connecting::block_on(produce(cluster, config, reader, topic.into(), sync))
+    connecting::block_on(produce(cluster, config, reader, topic.into(), sync))?;
+    // Kafka's tool exits with 0 here, so a script would take lost records for written ones.
+    if tool_exit::has_failed() { Err(ToolExit::Code(1)) } else { Ok(()) }
 }
 
 fn producer_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
@@ -124,9 +127,8 @@ fn producer_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
     if let Some(servers) = parsed.value("bootstrap-server")? {
         properties.insert("bootstrap.servers".to_owned(), servers.to_owned());
     }
-    let codec = parsed.has("compression-codec").then(|| parsed.values("compression-codec"));
-    if let Some(named) = codec {
-        let name = named.first().copied().unwrap_or("gzip");
+    if parsed.has("compression-codec") {
+        let name = parsed.first("compression-codec").unwrap_or("gzip");
         properties.insert("compression.type".to_owned(), name.to_owned());
     }
     properties.entry("client.id".to_owned()).or_insert_with(|| "console-producer".to_owned());
@@ -229,6 +231,7 @@ async fn send(producer: &Producer, record: ProducerRecord, sync: bool, unsent: &
     let on_outcome = move |outcome: Result<RecordMetadata, Error>| {
         unsent.fetch_sub(1, Ordering::Relaxed);
         if let Err(error) = outcome {
+            tool_exit::note_failure();
             let logger = "org.apache.kafka.clients.producer.internals.ErrorLoggingCallback";
             java::log_error(&text, logger, Some(&java::thrown(&error)));
         }
@@ -255,23 +258,23 @@ fn lines(unsent: Arc<AtomicUsize>) -> (Sender<Line>, Receiver<Line>) {
     let (sender, receiver) = tokio::sync::mpsc::channel(1024);
     let weak = sender.downgrade();
     let read = move || {
-        let mut input = std::io::stdin().lock();
+        let mut input = Lines::new(std::io::stdin().lock());
         let is_terminal = std::io::stdin().is_terminal();
         loop {
             if is_terminal {
                 print!(">");
                 let _ = std::io::stdout().flush();
             }
-            let mut line = Vec::new();
-            let is_end = input.read_until(b'\n', &mut line).unwrap_or(0) == 0;
+            let line = input.next().transpose().unwrap_or_else(|error| {
+                tool_exit::note_failure();
+                eprintln!("Cannot read standard input: {error}");
+                None
+            });
             let Some(sender) = weak.upgrade() else { return };
-            if is_end {
+            let Some(line) = line else {
                 let _ = sender.blocking_send(None);
                 return;
-            }
-            if line.pop_if(|byte| *byte == b'\n').is_some() {
-                line.pop_if(|byte| *byte == b'\r');
-            }
+            };
             unsent.fetch_add(1, Ordering::Relaxed);
             if sender.blocking_send(Some(line)).is_err() {
                 return;

@@ -156,5 +156,6 @@ fn print(record: &ShareRecord, settings: &Settings) -> Result<Option<Acknowledge
         return Ok(Some(AcknowledgeType::Reject));
     }
     let mut out = std::io::stdout().lock();
-    Ok(out.write_all(&text).and_then(|()| out.flush()).ok().map(|()| settings.kind))
+    let written = out.write_all(&text).and_then(|()| out.flush());
+    Ok(written.inspect_err(crate::output::note_write_failure).ok().map(|()| settings.kind))
 }

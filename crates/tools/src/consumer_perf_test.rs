@@ -266,6 +266,7 @@ pub fn print_metrics(group: &str, client_id: &str, bytes: u64, records: u64) {
 }
 
 pub fn warn_of_timeout(settings: &Settings) {
+    crate::tool_exit::note_failure();
     say!(
         "WARNING: Exiting before consuming the expected number of records: timeout ({} ms) exceeded. You can use the --timeout option to increase the timeout.",
         settings.timeout.as_millis()

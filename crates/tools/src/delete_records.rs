@@ -48,7 +48,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         for ((topic, partition), outcome) in outcomes {
             match outcome {
                 Ok(low) => say!("partition: {topic}-{partition}\tlow_watermark: {low}"),
-                Err(error) => say!("partition: {topic}-{partition}\terror: {}", java_text(&error)),
+                Err(error) => {
+                    crate::tool_exit::note_failure();
+                    say!("partition: {topic}-{partition}\terror: {}", java_text(&error));
+                }
             }
         }
         Ok(())

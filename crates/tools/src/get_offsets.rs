@@ -93,10 +93,13 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         for ((topic, partition), _) in &wanted {
             match found.remove(&(topic.clone(), *partition)) {
                 Some(Ok(offset)) if offset >= 0 => say!("{topic}:{partition}:{offset}"),
-                Some(Err(error)) => eprintln!(
-                    "Skip getting offsets for topic-partition {topic}-{partition} due to error: {}",
-                    java_text(&with_kafka_text(error))
-                ),
+                Some(Err(error)) => {
+                    crate::tool_exit::note_failure();
+                    eprintln!(
+                        "Skip getting offsets for topic-partition {topic}-{partition} due to error: {}",
+                        java_text(&with_kafka_text(error))
+                    );
+                }
                 _ => {}
             }
         }

@@ -12,10 +12,15 @@ use crate::options::Parsed;
 use crate::output::say;
 use crate::{ToolExit, connecting, consumer_groups, groups, metadata_quorum, reassign, topics};
 
-/// Runs a tool with JSON output (`--json`). `arguments` use the syntax of the corresponding Kafka tool.
-pub fn main(tool: &str, arguments: &[String]) -> ExitCode {
-    match run(tool, arguments) {
-        Ok(value) => {
+/// Runs a tool with JSON output (`--json`). `calls` use the syntax of the corresponding Kafka tool. The results of
+/// several are arrays, which are joined.
+pub fn main(tool: &str, calls: &[Vec<String>]) -> ExitCode {
+    match calls.iter().map(|arguments| run(tool, arguments)).collect::<Result<Vec<Value>, _>>() {
+        Ok(mut values) => {
+            let value = match values.len() {
+                1 => values.remove(0),
+                _ => values.iter().filter_map(Value::as_array).flatten().cloned().collect(),
+            };
             say!("{value:#}");
             ExitCode::SUCCESS
         }
@@ -36,6 +41,7 @@ fn run(tool: &str, arguments: &[String]) -> Result<Value, ToolExit> {
         _ => consumer_groups::COMMAND_LINE,
     };
     let parsed = Parsed::parse(line.options, arguments)?;
+    parsed.warn_of_unused();
     let cluster = connecting::cluster(&parsed)?;
     block_on(async {
         let admin = crate::admin::connect_to(cluster, "describeCluster").await?;
@@ -133,7 +139,7 @@ async fn describe_groups(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolEx
         if group.state == "Dead" {
             return Err(ToolExit::error(format!("Consumer group '{name}' does not exist.")));
         }
-        let rows = consumer_groups::rows(admin, &name, &group).await?;
+        let rows = consumer_groups::rows(admin, parsed, &name, &group).await?;
         let topic_partition =
             |(topic, partition): &(String, i32)| json!({ "topic": topic, "partition": partition });
         let member = |member: &consumer_groups::Member| {

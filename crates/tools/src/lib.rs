@@ -35,6 +35,7 @@ mod json;
 mod json_input;
 mod latencies;
 mod leader_election;
+mod lines;
 pub mod live;
 mod log_dirs;
 mod metadata_quorum;
@@ -68,6 +69,7 @@ pub use connecting::default_config;
 pub use features::{print_storage_dependencies, print_version_mapping};
 pub use output::exit_when_output_closes;
 pub use tool_exit::ToolExit;
+pub use topics::create_missing_topics;
 
 type Main = fn(Vec<String>) -> ExitCode;
 
@@ -179,7 +181,9 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
         find(name)?(vec!["--help".to_owned()]);
         return Some(ExitCode::FAILURE);
     }
-    Some(find(name)?(arguments))
+    let code = find(name)?(arguments);
+    // Under Kafka's name, a tool has Kafka's exit code, which is 0 after some failures.
+    Some(if called == name { tool_exit::with_failures(code) } else { code })
 }
 
 /// The text for `barnabas help TOOL`. None if the command has subcommands, because such a command prints its own help.

@@ -78,6 +78,9 @@ fn broker(id: i32, response: &DescribeLogDirsResponse, topics: &[&str]) -> Resul
 
 fn directory(result: &DescribeLogDirsResult, topics: &[&str]) -> Value {
     let error = Error::check(result.error_code, None).err().map(|error| java_text(&error));
+    if error.is_some() {
+        crate::tool_exit::note_failure();
+    }
     let mut partitions = Vec::new();
     let selected =
         result.topics.iter().filter(|topic| topics.is_empty() || topics.contains(&topic.name.as_str()));

@@ -1,9 +1,10 @@
 //! Parses command lines in the style of joptsimple, which most of Kafka's tools use: `--name value`, `--name=value` or
 //! `-name value`. Abbreviated option names are not supported. Repeating an option adds another value, non-option
-//! arguments are ignored, and `--` ends the options.
+//! arguments get a warning, and `--` ends the options.
 
 mod help;
 mod parse;
+mod unused;
 
 use std::process::ExitCode;
 
@@ -132,6 +133,7 @@ pub fn main(
             return Ok(());
         }
         parsed.check_required(line.options)?;
+        parsed.warn_of_unused();
         run(&parsed)
     });
     match outcome {

@@ -38,6 +38,13 @@ pub fn exit_when_output_closes() {
     }));
 }
 
+/// A reader that has seen enough is no failure, but a full disk is.
+pub fn note_write_failure(error: &std::io::Error) {
+    if error.kind() != ErrorKind::BrokenPipe {
+        crate::tool_exit::note_failure();
+    }
+}
+
 fn cannot_print(is_closed: bool, text: &str) -> ! {
     if is_closed {
         std::process::exit(SIGPIPE_EXIT_CODE);

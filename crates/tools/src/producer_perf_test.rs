@@ -356,7 +356,7 @@ impl Load {
         let (progress, sent, bytes) = (Arc::clone(&self.progress), Instant::now(), payload.len());
         let done = move |outcome: Result<_, Error>| match outcome {
             Ok(_) => progress.lock().unwrap_or_else(PoisonError::into_inner).record(sent, bytes),
-            Err(error) => eprintln!("{}", java::thrown(&error)),
+            Err(error) => report_unsent(&error),
         };
         let topic = Arc::clone(&self.settings.topic);
         Some((ProducerRecord { topic, value: Some(payload), ..Default::default() }, Box::new(done)))
@@ -388,11 +388,16 @@ async fn send_all(properties: &Properties, payloads: Payloads, settings: Setting
     let mut load = Load::start(payloads, settings);
     while let Some((record, completion)) = load.next().await {
         if let Err(error) = producer.send_with(record, completion).await {
-            eprintln!("{}", java::thrown(&error));
+            report_unsent(&error);
         }
     }
     producer.close().await;
     Ok(load)
+}
+
+fn report_unsent(error: &Error) {
+    crate::tool_exit::note_failure();
+    eprintln!("{}", java::thrown(error));
 }
 
 fn print_metrics(all: &Latencies, requested: u64) {

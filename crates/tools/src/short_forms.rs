@@ -2,13 +2,15 @@
 //! to the options of a tool.
 
 mod help;
+mod several;
 
 use std::process::ExitCode;
 
 pub use help::print_help;
 
 use crate::flags::{self, Flag};
-use crate::{connecting, json, spelling, tool_exit};
+use crate::options::Parsed;
+use crate::{ToolArguments, connecting, json, spelling, tool_exit};
 
 pub const DEFAULT_SERVER: &str = "localhost:9092";
 
@@ -22,7 +24,8 @@ pub struct Form {
     /// The arguments passed to the tool. `{}` is replaced by the name (of a topic, for example) that the user types
     /// after the verb.
     options: Words,
-    /// The placeholder that the help shows for the name after the verb, in brackets if the name is optional.
+    /// The placeholder that the help shows for the name after the verb, in brackets if the name is optional, and
+    /// with `...` if there may be several.
     name: &'static str,
     about: &'static str,
     /// Options that are often added, without their dashes. The help lists them.
@@ -49,30 +52,30 @@ impl Form {
 const FORMS: &[Form] = &[
     form("topics", "list", "topics", &["--list"]).about("Lists the topics.", &["exclude-internal", "json"]),
     form("topics", "create", "topics", &["--create", "--topic", "{}"])
-        .for_name("TOPIC")
-        .about("Creates a topic.", &["partitions", "replication-factor", "config", "if-not-exists"]),
-    form("topics", "describe", "topics", &["--describe", "--topic", "{}"]).for_name("[TOPIC]").about(
-        "Describes a topic and its partitions. Without a name: all topics.",
+        .for_name("TOPIC...")
+        .about("Creates topics.", &["partitions", "replication-factor", "config", "if-not-exists"]),
+    form("topics", "describe", "topics", &["--describe", "--topic", "{}"]).for_name("[TOPIC]...").about(
+        "Describes topics and their partitions. Without a name: all topics.",
         &["under-replicated-partitions", "unavailable-partitions", "json"],
     ),
     form("topics", "delete", "topics", &["--delete", "--topic", "{}"])
-        .for_name("TOPIC")
-        .about("Deletes a topic.", &["if-exists"]),
+        .for_name("TOPIC...")
+        .about("Deletes topics.", &["if-exists"]),
     form("topics", "alter", "topics", &["--alter", "--topic", "{}"])
-        .for_name("TOPIC")
+        .for_name("TOPIC...")
         .about("Increases the number of partitions of a topic.", &["partitions"]),
     form("groups", "list", "groups", &["--list"])
         .about("Lists the groups.", &["group-type", "consumer", "json"]),
-    form("groups", "describe", "consumer-groups", &["--describe", "--group", "{}"])
-        .for_name("[GROUP]")
+    form("groups", "describe", "consumer-groups", &["--describe", "--all-partitions", "--group", "{}"])
+        .for_name("[GROUP]...")
         .about(
             "Shows the offsets and the lag of a group. Without a name: all groups.",
             &["members", "state", "verbose", "json"],
         ),
     form("groups", "delete", "consumer-groups", &["--delete", "--group", "{}"])
-        .for_name("GROUP")
-        .about("Deletes a group with its offsets.", &[]),
-    form("groups", "reset", "consumer-groups", &["--reset-offsets", "--group", "{}"])
+        .for_name("GROUP...")
+        .about("Deletes groups with their offsets.", &[]),
+    form("groups", "reset", "consumer-groups", &["--reset-offsets", "--all-partitions", "--group", "{}"])
         .for_name("GROUP")
         .about(
             "Resets the offsets of a group. The group must have no members.",
@@ -129,8 +132,8 @@ const FORMS: &[Form] = &[
         &["mechanism", "iterations"],
     ),
     form("users", "remove", "scram-users", &["--remove", "--user", "{}"])
-        .for_name("USER")
-        .about("Removes a user. The user's ACLs remain.", &["mechanism"]),
+        .for_name("USER...")
+        .about("Removes users. Their ACLs remain.", &["mechanism"]),
     form("acls", "list", "acls", &["--list", "--principal", "{}"]).for_name("[USER]").about(
         "Lists the ACLs of a user. Without a name: all ACLs.",
         &["topic", "group", "cluster", "transactional-id", "resource-pattern-type", "json"],
@@ -178,17 +181,43 @@ pub fn find(noun: &str, arguments: &[String]) -> Option<&'static Form> {
 impl Form {
     /// Runs the tool. Here and below, `words` are the arguments after the verb.
     pub fn run(&self, words: &[String]) -> Option<ExitCode> {
-        if let Err(text) = self.check(words) {
+        let lines = several::split(self, words);
+        let mut calls: Vec<Vec<String>> = lines.iter().map(|words| self.expand(words)).collect();
+        let checked = lines.iter().try_for_each(|words| self.check(words));
+        if let Err(text) = checked.and_then(|()| calls.iter().try_for_each(|call| self.refuse_unused(call))) {
             eprintln!("barnabas {} {}: {text}", self.noun, self.verb);
             return Some(ExitCode::FAILURE);
         }
-        let mut arguments = self.expand(words);
         let prints_json_itself = flags::of_tool(self.tool, &[]).iter().any(|flag| flag.name == "--json");
-        if !prints_json_itself && arguments.extract_if(.., |word| word == "--json").count() > 0 {
-            return Some(json::main(self.tool, &arguments));
+        if !prints_json_itself && words.iter().any(|word| word == "--json") {
+            for call in &mut calls {
+                call.retain(|word| word != "--json");
+            }
+            return Some(json::main(self.tool, &calls));
         }
-        let code = crate::find(self.tool)?(arguments);
-        Some(if tool_exit::has_failed() { ExitCode::FAILURE } else { code })
+        let mut code = ExitCode::SUCCESS;
+        for call in calls {
+            let own = crate::find(self.tool)?(call);
+            if own != ExitCode::SUCCESS {
+                code = own;
+            }
+        }
+        Some(tool_exit::with_failures(code))
+    }
+
+    /// A command that changes something must not do a part of what was asked. The others get the tool's warning.
+    fn refuse_unused(&self, arguments: &[String]) -> Result<(), String> {
+        let only_reads = matches!(self.verb, "list" | "describe" | "show" | "generate");
+        let Some(ToolArguments::Options(line)) = crate::arguments_of(self.tool) else { return Ok(()) };
+        // The tool itself reports a command line that it cannot parse.
+        let parsed = Parsed::parse(line.options, arguments).unwrap_or_default();
+        match parsed.unused().first() {
+            Some(_) if (self.noun, self.verb) == ("users", "add") => {
+                Err("name one user. The password is asked for, or read from standard input".to_owned())
+            }
+            Some(text) if !only_reads => Err(format!("{text} Nothing was changed.")),
+            _ => Ok(()),
+        }
     }
 
     /// Catches mistakes that the underlying tool could not report clearly, because it knows neither `--json` nor the
@@ -211,7 +240,7 @@ impl Form {
             && !self.is_named_by_flag(words)
             && !asks_for_version
         {
-            return Err(format!("{} is missing (see --help)", self.name));
+            return Err(format!("{} is missing (see --help)", self.name.trim_end_matches('.')));
         }
         Ok(())
     }
@@ -227,6 +256,10 @@ impl Form {
             flags.push(Flag { name: "--json".to_owned(), takes_value: false, choices: &[] });
         }
         flags
+    }
+
+    pub fn takes_several(&self) -> bool {
+        self.name.ends_with("...")
     }
 
     /// The flag, such as `--topic`, through which the positional name after the verb is passed to the tool.
@@ -270,7 +303,7 @@ impl Form {
                 _ => name,
             });
         } else if self.name_flag().is_some() {
-            out.truncate(1);
+            out.truncate(out.len() - 2);
             if (self.noun, self.verb) == ("groups", "describe") && !self.is_named_by_flag(words) {
                 out.push("--all-groups".to_owned());
             }
@@ -331,13 +364,17 @@ mod tests {
             ("topics", "delete a.b", Some(("topics", format!("--delete --topic a\\.b {HERE}")))),
             ("topics", "create a.b", Some(("topics", format!("--create --topic a.b {HERE}")))),
             ("topics", "describe a.*", Some(("topics", format!("--describe --topic a.* {HERE}")))),
-            ("groups", "describe", Some(("consumer-groups", format!("--describe --all-groups {HERE}")))),
+            (
+                "groups",
+                "describe",
+                Some(("consumer-groups", format!("--describe --all-partitions --all-groups {HERE}"))),
+            ),
             (
                 "groups",
                 "reset g --all-topics --to-latest",
                 Some((
                     "consumer-groups",
-                    format!("--reset-offsets --group g {HERE} --all-topics --to-latest"),
+                    format!("--reset-offsets --all-partitions --group g {HERE} --all-topics --to-latest"),
                 )),
             ),
             (
@@ -366,7 +403,7 @@ mod tests {
             (
                 "groups",
                 "describe --group g",
-                Some(("consumer-groups", format!("--describe {HERE} --group g"))),
+                Some(("consumer-groups", format!("--describe --all-partitions {HERE} --group g"))),
             ),
             ("acls", "list", Some(("acls", format!("--list {HERE}")))),
             (

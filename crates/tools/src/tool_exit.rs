@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Set by `note_failure`. A global flag is enough, because a process runs only one tool.
 static HAS_FAILED: AtomicBool = AtomicBool::new(false);
 
-/// Records a failure after which Kafka's tool still exits with 0. If the tool was run through a short form (`barnabas
-/// NOUN VERB`), it exits with 1 instead.
+/// Records a failure after which Kafka's tool still exits with 0. If the tool was run without the prefix `kafka-`, it
+/// exits with 1 instead.
 pub fn note_failure() {
     HAS_FAILED.store(true, Ordering::Relaxed);
 }
@@ -15,6 +15,11 @@ pub fn note_failure() {
 /// Whether the tool has called `note_failure`.
 pub fn has_failed() -> bool {
     HAS_FAILED.load(Ordering::Relaxed)
+}
+
+/// Replaces success by failure if the tool has called `note_failure`.
+pub fn with_failures(code: ExitCode) -> ExitCode {
+    if code == ExitCode::SUCCESS && has_failed() { ExitCode::FAILURE } else { code }
 }
 
 /// How a tool exits early: its final message and its exit code.
@@ -35,6 +40,13 @@ impl ToolExit {
 
     pub fn error(message: impl Into<String>) -> ToolExit {
         ToolExit::Error(message.into())
+    }
+
+    pub fn into_message(self) -> String {
+        match self {
+            ToolExit::Usage(message) | ToolExit::Error(message) => message,
+            ToolExit::Code(code) => format!("exit code {code}"),
+        }
     }
 
     /// Prints the message and returns the exit code. After a usage error, the text that `help` returns is printed as

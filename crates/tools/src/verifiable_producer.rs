@@ -198,6 +198,7 @@ async fn send(
                     "exception": format!("class {}", java::class(&error)),
                     "message": error.to_string(),
                 });
+                crate::tool_exit::note_failure();
                 print_event("producer_send_error", data);
             }
         }

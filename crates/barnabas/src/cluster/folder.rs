@@ -7,10 +7,21 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result, bail, ensure};
 
-use crate::schema_registry::LISTENER;
 use crate::secure::{ADMIN_FILE, AUTHORITY_FILE};
 
 pub struct Folder(PathBuf);
+
+/// A service that a line in a node's file turns on.
+pub struct Service {
+    /// The name with which the node announces it.
+    pub name: &'static str,
+    key: &'static str,
+    value: &'static str,
+}
+
+pub const REGISTRY: Service =
+    Service { name: "Schema registry", key: crate::schema_registry::LISTENER, value: crate::services::AUTO };
+pub const CONNECT: Service = Service { name: "Kafka Connect", key: crate::connect::ENABLE, value: "true" };
 
 /// One node, as its properties file describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,17 +67,17 @@ impl Folder {
         since_start.lines().find_map(|line| line.strip_prefix(service)?.strip_prefix(": ")).map(str::to_owned)
     }
 
-    /// Gives the node a schema registry. Returns false if its file has one already.
-    pub fn add_schema_registry(&self, id: u16) -> Result<bool> {
+    /// Gives the node a service. Returns false if its file has it already.
+    pub fn add_service(&self, id: u16, Service { key, value, .. }: &Service) -> Result<bool> {
         let path = self.properties(id);
         let bytes = fs::read(&path).with_context(|| path.display().to_string())?;
         let properties = client::parse_properties(&bytes).with_context(|| path.display().to_string())?;
-        if properties.get(LISTENER).is_some_and(|address| !address.trim().is_empty()) {
+        if properties.get(*key).is_some_and(|given| !matches!(given.trim(), "" | "false")) {
             return Ok(false);
         }
-        ensure!(!bytes.contains(&0), "{} is UTF-16. Add {LISTENER}=auto to it yourself", path.display());
+        ensure!(!bytes.contains(&0), "{} is UTF-16. Add {key}={value} to it yourself", path.display());
         let mut file = fs::OpenOptions::new().append(true).open(&path)?;
-        write!(file, "\n{LISTENER}=auto\n").with_context(|| path.display().to_string())?;
+        write!(file, "\n{key}={value}\n").with_context(|| path.display().to_string())?;
         Ok(true)
     }
 

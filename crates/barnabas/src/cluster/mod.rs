@@ -11,7 +11,7 @@ use std::process::ExitCode;
 use clap::{Parser, Subcommand};
 use server::example_commands::{first_steps, program, quoted};
 
-use folder::Folder;
+use folder::{CONNECT, Folder, REGISTRY, Service};
 
 const DEFAULT_FOLDER: &str = "barnabas-cluster";
 
@@ -22,7 +22,7 @@ const DEFAULT_FOLDER: &str = "barnabas-cluster";
     after_help = "Examples:
   barnabas cluster start --nodes 3
   barnabas cluster start --secure         with TLS, logins and ACLs
-  barnabas cluster start --schema-registry
+  barnabas cluster start --schema-registry --connect
   barnabas cluster status
   barnabas cluster status --watch         leaders, lag and in-sync replicas, every second
   barnabas cluster status --json --bootstrap-server localhost:9092
@@ -56,6 +56,9 @@ enum Command {
         /// Run a schema registry on every node, from now on
         #[arg(long)]
         schema_registry: bool,
+        /// Run a worker of Kafka Connect on every node, from now on
+        #[arg(long)]
+        connect: bool,
     },
     /// Prints the state of the cluster. Fails if anything is wrong with it
     Status {
@@ -90,10 +93,11 @@ pub fn is_cluster_command(arguments: &[OsString]) -> bool {
 fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
     let nodes = folder.existing_nodes()?;
     println!();
-    let registries: Vec<String> =
-        nodes.iter().filter_map(|node| folder.announced(node.id, "Schema registry")).collect();
-    if !registries.is_empty() {
-        println!("Schema registry: {}", registries.join(","));
+    for Service { name, .. } in [REGISTRY, CONNECT] {
+        let urls: Vec<String> = nodes.iter().filter_map(|node| folder.announced(node.id, name)).collect();
+        if !urls.is_empty() {
+            println!("{name}: {}", urls.join(","));
+        }
     }
     if let Some(url) = nodes.iter().find_map(|node| folder.announced(node.id, "Console")) {
         println!("Console: {url}");
@@ -126,10 +130,12 @@ pub fn run(arguments: &[OsString]) -> ExitCode {
     let arguments: Arguments = crate::arguments::parse(std::iter::once(&name).chain(arguments).cloned());
     let folder = Folder::new(arguments.folder);
     let outcome = match arguments.command {
-        Command::Start { nodes, port, secure, schema_registry } => {
+        Command::Start { nodes, port, secure, schema_registry, connect } => {
+            let services = [schema_registry.then_some(REGISTRY), connect.then_some(CONNECT)];
+            let services: Vec<Service> = services.into_iter().flatten().collect();
             // `start` succeeds once all nodes are serving. Replicas that have not caught up yet are reported, but do
             // not make the command fail.
-            nodes::start(&folder, nodes, port, secure, schema_registry)
+            nodes::start(&folder, nodes, port, secure, &services)
                 .and_then(|()| status::print(&folder))
                 .and_then(|_| print_first_steps(&folder))
                 .map(|()| true)

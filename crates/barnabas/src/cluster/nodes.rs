@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 use tools::health::Health;
 
-use super::folder::{Folder, Node, is_frozen};
+use super::folder::{Folder, Node, Service, is_frozen};
 use super::status::frozen_state;
 use crate::secure::{self, Plan};
 
@@ -32,7 +32,7 @@ pub fn start(
     count: Option<u16>,
     port: Option<u16>,
     is_secure: bool,
-    has_registry: bool,
+    services: &[Service],
 ) -> Result<()> {
     let existing = folder.nodes()?;
     if existing.is_empty() {
@@ -54,11 +54,15 @@ pub fn start(
         check_unchanged(folder, &existing, count, port)?;
     }
     let nodes = folder.existing_nodes()?;
-    for &Node { id, .. } in nodes.iter().filter(|_| has_registry) {
-        if folder.add_schema_registry(id)? && folder.running_pid(id).is_some() {
-            println!(
-                "Node {id} is running. It gets its schema registry when you stop it and start it again."
-            );
+    for &Node { id, .. } in &nodes {
+        crate::mistakes::warn(folder.properties(id));
+        for service in services {
+            if folder.add_service(id, service)? && folder.running_pid(id).is_some() {
+                println!(
+                    "Node {id} is running. {} starts when you stop the node and start it again.",
+                    service.name
+                );
+            }
         }
     }
     let stopped = nodes.iter().filter(|node| folder.running_pid(node.id).is_none());

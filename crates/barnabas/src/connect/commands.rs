@@ -9,7 +9,8 @@ use client::Properties;
 use connect::{Mode, NewConnector, Options, Plan};
 
 use super::{DISTRIBUTED, MIRROR_MAKER, STANDALONE};
-use crate::{daemon, log_file};
+use crate::daemon::{self, Progress, Reporter};
+use crate::{log_file, mistakes};
 
 /// Runs connectors in one process, which keeps their offsets in a file.
 #[derive(Parser)]
@@ -74,6 +75,8 @@ struct Process {
     /// Runs in the background, also as -daemon. The default log file is in $LOG_DIR
     #[arg(long, group = "to_file")]
     daemon: bool,
+    #[arg(long, hide = true)]
+    report_progress: bool,
     /// Writes the output to this file, which is rotated when it is full and at midnight UTC
     #[arg(long, value_name = "FILE", group = "to_file", overrides_with = "log_file")]
     log_file: Option<PathBuf>,
@@ -83,6 +86,9 @@ struct Process {
 
 pub fn standalone(arguments: &[OsString]) -> Result<()> {
     let Standalone { file, connectors, process } = parse(arguments);
+    for path in &connectors {
+        mistakes::warn(path);
+    }
     let connectors = connectors.iter().map(|path| NewConnector::read(path)).collect::<Result<_, _>>();
     let options = Options::new(Mode::Standalone, process.properties(&file)?);
     let plan = Plan::worker(Options { connectors: connectors.map_err(Error::msg)?, ..options });
@@ -117,6 +123,7 @@ fn in_file(plan: Result<Plan, String>, file: &Path) -> Result<Plan> {
 
 impl Process {
     fn properties(&self, file: &Path) -> Result<Properties> {
+        mistakes::warn(file);
         let mut properties = connect::read_properties(file).map_err(Error::msg)?;
         for given in &self.overrides {
             let (key, value) = given.split_once('=').context("--override needs KEY=VALUE")?;
@@ -131,12 +138,13 @@ impl Process {
             let rest: Vec<OsString> =
                 arguments[1..].iter().filter(|word| !is_daemon_flag(word)).cloned().collect();
             let log = self.log_file.unwrap_or_else(|| daemon::default_log(log_name));
-            return daemon::start(command, &rest, &log).map(drop);
+            return daemon::start_and_wait(command, &rest, &log);
         }
+        let reporter = Reporter::new(self.report_progress)?;
         log_file::run_with(self.log_file.as_deref(), self.log_limits, || {
             server::start_logging();
             plan.set_log_directives = Some(server::set_further_directives);
-            plan.run().map_err(Error::msg)
+            plan.run_with(|| reporter.report(Progress::Started)).map_err(Error::msg)
         })
     }
 }

@@ -68,6 +68,7 @@ pub fn run(arguments: Vec<OsString>) -> ExitCode {
 
 fn serve(arguments: Arguments) -> Result<()> {
     server::start_logging();
+    arguments.file.iter().for_each(crate::mistakes::warn);
     let (plan, mut warnings) = match &arguments.file {
         Some(path) => file::plan(settings(&arguments, read_properties(path)?))
             .with_context(|| path.display().to_string())?,
@@ -98,9 +99,8 @@ fn settings(arguments: &Arguments, mut properties: Properties) -> Properties {
 
 /// The file that says what the flags say. The cluster has the name of its first server.
 fn one_cluster(arguments: &Arguments) -> Result<Properties> {
-    let from_environment =
-        std::env::var_os("BARNABAS_COMMAND_CONFIG").filter(|it| !it.is_empty()).map(PathBuf::from);
-    let path = arguments.command_config.clone().or(from_environment);
+    let path = arguments.command_config.clone().or_else(|| tools::default_config().map(PathBuf::from));
+    path.iter().for_each(crate::mistakes::warn);
     let mut own = path.as_deref().map(read_properties).transpose()?.unwrap_or_default();
     own.extend(arguments.bootstrap_server.clone().map(|servers| ("bootstrap.servers".to_owned(), servers)));
     own.extend(arguments.schema_registry_url.clone().map(|urls| ("schema.registry.url".to_owned(), urls)));

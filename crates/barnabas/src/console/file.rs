@@ -45,6 +45,7 @@ pub fn plan(mut all: Properties) -> Result<(Plan, Vec<String>)> {
             ),
         }
     }
+    alerts.iter().for_each(crate::mistakes::warn);
     let alerts =
         alerts.filter(|path| !path.is_empty()).map(|path| Alerts::read(Path::new(&path))).transpose();
     let plan = Plan {
@@ -87,6 +88,7 @@ fn take_prefixed(all: &mut Properties, prefix: &str) -> Properties {
 
 fn target(name: &str, mut properties: Properties, warnings: &mut Vec<String>) -> Result<Target> {
     ensure!(properties.contains_key("bootstrap.servers"), "{name}.bootstrap.servers is missing");
+    properties.get(OWN_LOGIN).into_iter().for_each(crate::mistakes::warn);
     let own_login = properties.remove(OWN_LOGIN).map(|path| read_properties(Path::new(&path))).transpose()?;
     let mut target = Target::new(name, properties.clone())?;
     if target.needs_login() {

@@ -49,6 +49,7 @@ fn serve(arguments: Arguments) -> Result<()> {
 fn properties(arguments: Arguments) -> Result<Properties> {
     let mut properties = Properties::new();
     if let Some(path) = &arguments.file {
+        crate::mistakes::warn(path);
         let bytes = std::fs::read(path).with_context(|| path.display().to_string())?;
         properties = client::parse_properties(&bytes).with_context(|| path.display().to_string())?;
     }

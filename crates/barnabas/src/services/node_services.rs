@@ -34,7 +34,6 @@ struct Supervisor {
 }
 
 impl NodeServices {
-    /// The registry comes first, so that no console takes port 8081 from it.
     pub fn reserve(given: &mut ConfigurationValues) -> Result<NodeServices> {
         let registry = NodeRegistry::reserve(given)?;
         Ok(NodeServices { registry, console: NodeConsole::reserve(given)?, supervisors: Mutex::default() })

@@ -9,24 +9,28 @@ use server::configuration::ConfigurationValues;
 use server::services::NodeHandle;
 
 pub const AUTO: &str = "auto";
+/// Clients expect the schema registry and Connect here, so `auto` gives these ports to no other service.
+const WELL_KNOWN_PORTS: [u16; 2] = [8081, 8083];
 
 /// The value of a setting, unless it is empty.
 pub fn setting<'a>(config: &'a StaticConfig, name: &str) -> Option<&'a str> {
     config.str(name).filter(|value| !value.is_empty())
 }
 
-/// Replaces `auto` in the setting `key` by the address that is bound, so that other nodes find it in this node's configs.
+/// Replaces `auto` or any free port of loopback in the setting `key` by the address that is bound, so that other nodes
+/// and clients find it in this node's configs.
 pub fn reserve(given: &mut ConfigurationValues, key: &str, first_port: u16) -> Result<Option<TcpListener>> {
-    if given.values().get(key).is_none_or(|value| value != AUTO) {
+    let Some(address) = given.values().remove(key).filter(|value| value == AUTO || value == "127.0.0.1:0")
+    else {
         return Ok(None);
-    }
+    };
     let Some(config) = given.check().ok().filter(|config| config.roles.broker) else { return Ok(None) };
     let of_services =
         ["barnabas.metrics.listener", "barnabas.console.listener", "barnabas.schema.registry.listener"];
     let of_services = of_services.map(|key| setting(&config, key)?.rsplit(':').next()?.parse().ok());
     let of_listeners = config.listeners.iter().map(|listener| listener.port);
     let reserved: Vec<u16> = of_listeners.chain(of_services.into_iter().flatten()).collect();
-    let Ok(socket) = bind(AUTO, first_port, &reserved) else { return Ok(None) };
+    let Ok(socket) = bind(&address, first_port, &reserved) else { return Ok(None) };
     given.add_override(&format!("{key}={}", socket.local_addr()?))?;
     Ok(Some(socket))
 }
@@ -37,8 +41,9 @@ pub fn bind(address: &str, first_port: u16, reserved: &[u16]) -> Result<TcpListe
         check_address(address)?;
         return TcpListener::bind(address).with_context(|| format!("cannot listen on {address}"));
     }
-    let ports =
-        (first_port..first_port + 100).chain([0]).filter(|port| *port == 0 || !reserved.contains(port));
+    let is_for_another =
+        |port: &u16| reserved.contains(port) || *port != first_port && WELL_KNOWN_PORTS.contains(port);
+    let ports = (first_port..first_port + 100).filter(|port| !is_for_another(port)).chain([0]);
     ports
         .filter_map(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).ok())
         .next()

@@ -12,5 +12,6 @@ mod quotas;
 mod replica_verification;
 mod secure;
 mod signals;
+mod testing_example;
 mod transactions;
 mod transport;

@@ -126,7 +126,7 @@ impl ConfigurationValues {
 
 /// Returns the first port after the last listener's port that is not used by any listener. Returns 0 if the last
 /// listener has port 0, which lets the system choose.
-fn next_port(listeners: &[Address<'_>]) -> u16 {
+pub fn next_port(listeners: &[Address<'_>]) -> u16 {
     let last = listeners.last().map_or(0, |listener| listener.port);
     let is_free = |port: &u16| !listeners.iter().any(|listener| listener.port == *port);
     match last {

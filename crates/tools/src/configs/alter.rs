@@ -29,8 +29,8 @@ pub fn read(parsed: &Parsed, entities: &[Entity]) -> Result<Change, ToolExit> {
     if let Some(path) = parsed.value("add-config-file")? {
         let bytes =
             std::fs::read(path).map_err(|_| failed(&format!("java.nio.file.NoSuchFileException: {path}")))?;
-        let properties =
-            client::parse_properties(&bytes).map_err(|error| failed(&format!("{path}: {error}")))?;
+        let properties = crate::connecting::parse_properties(path, &bytes)
+            .map_err(|error| failed(&format!("{path}: {error}")))?;
         change.set.extend(properties);
     }
     if let Some(text) = parsed.value("add-config")? {

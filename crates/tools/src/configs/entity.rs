@@ -80,8 +80,7 @@ const DEFAULTS: [(&str, Kind); 4] = [
 pub fn read(parsed: &Parsed) -> Result<Vec<Entity>, ToolExit> {
     let mut entities = from_entity_types(parsed)?;
     for (option, kind) in OPTIONS_BY_KIND {
-        let names = parsed.values(option);
-        entities.extend(names.first().map(|name| Entity { kind, name: Some((*name).to_owned()) }));
+        entities.extend(parsed.first(option).map(|name| Entity { kind, name: Some(name.to_owned()) }));
     }
     for (option, kind) in DEFAULTS {
         entities.extend(parsed.has(option).then(|| Entity { kind, name: Some(String::new()) }));

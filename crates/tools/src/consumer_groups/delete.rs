@@ -83,6 +83,9 @@ pub async fn offsets_of(admin: &Admin, group: &str, topics: &[&str]) -> Result<(
     }
     rows.sort_by(|a, b| a.0.cmp(&b.0));
     let missing = missing.into_inner().unwrap_or_default();
+    if !missing.is_empty() {
+        crate::tool_exit::note_failure();
+    }
     rows.extend(missing.into_iter().map(|(topic, error)| (topic, "-".to_owned(), format!("Error: {error}"))));
     let width = rows.iter().map(|row| row.0.chars().count()).max().unwrap_or(0).max(15);
     say!("\n{:width$} {:10} {:15}", "TOPIC", "PARTITION", "STATUS");

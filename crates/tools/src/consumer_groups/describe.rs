@@ -2,14 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::plan::{EARLIEST, LATEST};
 use super::view::{Group, Member};
-use super::{java_error, offsets, print_error, selected_groups, view};
+use super::{java_error, offsets, print_error, selected_groups, uncommitted, view};
 use crate::ToolExit;
 use crate::admin::{Admin, TopicAndPartition};
 use crate::options::Parsed;
 use crate::output::say;
-
-const LATEST: i64 = -1;
 
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let verbose = parsed.has("verbose");
@@ -24,7 +23,7 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
         } else if parsed.has("state") {
             Some(state(name, group, verbose))
         } else {
-            let rows = rows(admin, name, group).await?;
+            let rows = rows(admin, parsed, name, group).await?;
             (!rows.is_empty()).then(|| table(name, &rows, verbose))
         };
         if !print_state(name, &group.state) {
@@ -56,6 +55,8 @@ pub struct Row {
     pub topic_partition: TopicAndPartition,
     pub leader_epoch: Option<i32>,
     pub committed: Option<i64>,
+    /// The log's first offset, if the lag counts from there because no offset is committed.
+    pub start: Option<i64>,
     pub end: Option<i64>,
     /// The member that reads the partition: its id, host and client id.
     pub consumer: Option<(String, String, String)>,
@@ -63,24 +64,32 @@ pub struct Row {
 
 impl Row {
     pub fn lag(&self) -> Option<i64> {
-        Some(self.end?.saturating_sub(self.committed?))
+        Some(self.end?.saturating_sub(self.committed.or(self.start)?))
     }
 }
 
 /// Builds the rows of the table. The partitions that are assigned to members come first, grouped by member. They are
-/// followed by the partitions that only have a committed offset.
-pub async fn rows(admin: &Admin, name: &str, group: &Group) -> Result<Vec<Row>, ToolExit> {
+/// followed by the other partitions.
+pub async fn rows(admin: &Admin, parsed: &Parsed, name: &str, group: &Group) -> Result<Vec<Row>, ToolExit> {
     let committed = offsets::committed(admin, name).await.map_err(|error| java_error(&error))?;
     let mut topic_partitions: BTreeSet<TopicAndPartition> = committed.keys().cloned().collect();
     topic_partitions.extend(group.members.iter().flat_map(|member| member.assigned.iter().cloned()));
-    let wanted: Vec<(TopicAndPartition, i64)> =
-        topic_partitions.into_iter().map(|topic_partition| (topic_partition, LATEST)).collect();
-    let ends = crate::admin::offsets(admin, &wanted).await.map_err(|error| java_error(&error))?;
+    let others = uncommitted::other_partitions(admin, &topic_partitions).await?;
+    let mut starts = BTreeMap::new();
+    if parsed.has("all-partitions") {
+        topic_partitions.extend(others);
+        let unread = topic_partitions.iter().filter(|one| !committed.contains_key(*one));
+        starts = known_offsets(admin, unread, EARLIEST).await?;
+    } else {
+        uncommitted::warn(name, &others, "To see their lag, add --all-partitions.");
+    }
+    let ends = known_offsets(admin, topic_partitions.iter(), LATEST).await?;
     let row = |topic_partition: &TopicAndPartition, consumer: Option<(String, String, String)>| Row {
         topic_partition: topic_partition.clone(),
         leader_epoch: committed.get(topic_partition).and_then(|row| row.leader_epoch),
         committed: committed.get(topic_partition).map(|row| row.offset),
-        end: ends.get(topic_partition).and_then(|end| end.as_ref().ok().copied()),
+        start: starts.get(topic_partition).copied(),
+        end: ends.get(topic_partition).copied(),
         consumer,
     };
     let mut members: Vec<&Member> = group.members.iter().filter(|one| !one.assigned.is_empty()).collect();
@@ -94,9 +103,20 @@ pub async fn rows(admin: &Admin, name: &str, group: &Group) -> Result<Vec<Row>, 
             rows.push(row(topic_partition, Some(consumer)));
         }
     }
-    let unassigned = committed.keys().filter(|topic_partition| !assigned.contains(topic_partition));
+    let unassigned = topic_partitions.iter().filter(|topic_partition| !assigned.contains(topic_partition));
     rows.extend(unassigned.map(|topic_partition| row(topic_partition, None)));
     Ok(rows)
+}
+
+/// The first or the end offsets of those partitions whose leaders answer.
+async fn known_offsets(
+    admin: &Admin,
+    partitions: impl Iterator<Item = &TopicAndPartition>,
+    sentinel: i64,
+) -> Result<BTreeMap<TopicAndPartition, i64>, ToolExit> {
+    let wanted: Vec<_> = partitions.map(|partition| (partition.clone(), sentinel)).collect();
+    let found = crate::admin::offsets(admin, &wanted).await.map_err(|error| java_error(&error))?;
+    Ok(found.into_iter().filter_map(|(partition, offset)| Some((partition, offset.ok()?))).collect())
 }
 
 fn or_dash<T: ToString>(value: Option<T>) -> String {

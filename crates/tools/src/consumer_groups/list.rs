@@ -41,7 +41,7 @@ pub fn canonical_words(
     option: &str,
     known: &[&'static str],
 ) -> Result<Vec<&'static str>, String> {
-    let Some(list) = parsed.values(option).first().copied() else { return Ok(Vec::new()) };
+    let Some(list) = parsed.first(option) else { return Ok(Vec::new()) };
     let canonical = |word: &str| known.iter().find(|of| of.eq_ignore_ascii_case(word.trim())).copied();
     list.split(',').map(canonical).collect::<Option<Vec<_>>>().ok_or_else(|| list.to_owned())
 }

@@ -9,6 +9,7 @@ pub mod options;
 pub mod plan;
 pub mod reset;
 mod time;
+mod uncommitted;
 mod view;
 
 use std::process::ExitCode;
@@ -36,7 +37,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     if let Some(regex) = parsed.value("validate-regex")? {
         match coordinator::group::compile_subscription(regex) {
             Ok(_) => say!("The regular expression `{regex}` is valid."),
-            Err(reason) => say!("The regular expression `{regex}` is invalid: {reason}."),
+            Err(reason) => {
+                crate::tool_exit::note_failure();
+                say!("The regular expression `{regex}` is invalid: {reason}.");
+            }
         }
         return Ok(());
     }

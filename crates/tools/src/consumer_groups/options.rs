@@ -35,6 +35,10 @@ const OPTIONS: &[OptionDefinition] = &[
     flag("all-groups", "All groups."),
     text("topic", "name[:0,1]", "The topic, or some of its partitions. Can be repeated."),
     flag("all-topics", "With --reset-offsets: all topics for which the group has offsets."),
+    flag(
+        "all-partitions",
+        "With --describe or --reset-offsets: includes the partitions of the group's topics that have no committed offset.",
+    ),
     text("timeout", "ms", "Maximum time to wait for a response.").default_value("5000"),
     flag("offsets", "With --describe: partitions, offsets and lag. This is the default."),
     flag("members", "With --describe: the members."),

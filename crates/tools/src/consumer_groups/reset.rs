@@ -1,13 +1,13 @@
 //! `--reset-offsets`: computes new offsets for each group without members, prints or exports them, and
 //! commits them with --execute.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::Error;
 use protocol::ErrorCode;
 
 use super::options::SCENARIOS;
-use super::{java_error, offsets, plan, print_error, selected_groups, topic_partitions, view};
+use super::{java_error, offsets, plan, print_error, selected_groups, topic_partitions, uncommitted, view};
 use crate::ToolExit;
 use crate::admin::{Admin, TopicAndPartition};
 use crate::options::Parsed;
@@ -68,13 +68,32 @@ async fn plan_group(
     }
     let committed = offsets::committed(admin, group).await.map_err(|error| java_error(&error))?;
     let topic_partitions: Vec<TopicAndPartition> = if parsed.has("all-topics") {
-        committed.keys().cloned().collect()
+        all_topics(admin, parsed, group, committed.keys().cloned().collect()).await?
     } else {
         topic_partitions(admin, &parsed.values("topic"), |_, error: Error| Err(error.into())).await?
     };
     check_existence(admin, &topic_partitions).await?;
     require_scenario(parsed)?;
     plan::scenario(admin, parsed, topic_partitions, &committed).await
+}
+
+/// The partitions for --all-topics, from those with a committed offset.
+async fn all_topics(
+    admin: &Admin,
+    parsed: &Parsed,
+    group: &str,
+    mut partitions: BTreeSet<TopicAndPartition>,
+) -> Result<Vec<TopicAndPartition>, ToolExit> {
+    let others = uncommitted::other_partitions(admin, &partitions).await?;
+    // There is no offset to shift, and --to-current would skip the records by committing the end.
+    if parsed.has("shift-by") || parsed.has("to-current") {
+        uncommitted::warn(group, &others, "They stay without one.");
+    } else if parsed.has("all-partitions") {
+        partitions.extend(others);
+    } else {
+        uncommitted::warn(group, &others, "To reset them too, add --all-partitions.");
+    }
+    Ok(partitions.into_iter().collect())
 }
 
 pub fn require_scenario(parsed: &Parsed) -> Result<(), ToolExit> {
@@ -115,7 +134,7 @@ pub fn read_file(path: &str, groups: &[&str]) -> Result<BTreeMap<String, Plan>, 
 
 fn read_rows(text: &str, group: Option<&str>) -> Result<BTreeMap<String, Plan>, String> {
     let mut plans: BTreeMap<String, Plan> = BTreeMap::new();
-    for line in text.lines().filter(|line| !line.trim().is_empty()) {
+    for line in text.split(['\n', '\r']).filter(|line| !line.trim().is_empty()) {
         let cells: Vec<&str> = line.split(',').map(|cell| cell.trim().trim_matches('"')).collect();
         let (group, topic, partition, offset) = match (cells.as_slice(), group) {
             ([topic, partition, offset], Some(group)) => (group, topic, partition, offset),
@@ -161,7 +180,7 @@ mod tests {
         let plan = |offset| vec![(("t".to_owned(), 0), offset)];
         assert_eq!(read_rows("t,0,5\n", Some("g")), Ok(BTreeMap::from([("g".to_owned(), plan(5))])));
         let two = BTreeMap::from([("g".to_owned(), plan(5)), ("h".to_owned(), plan(6))]);
-        assert_eq!(read_rows("g,t,0,5\nh,\"t\",0,6\n", None), Ok(two));
+        assert_eq!(read_rows("g,t,0,5\rh,\"t\",0,6\n", None), Ok(two));
         for bad in ["t;0;5", "t,0", "t,x,5"] {
             assert_eq!(read_rows(bad, Some("g")), Err(bad.to_owned()));
         }

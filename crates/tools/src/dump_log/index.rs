@@ -57,6 +57,7 @@ pub fn offsets(path: &Path, parsed: &Parsed) -> Result<(), ToolExit> {
         }
     }
     if !mismatches.is_empty() {
+        crate::tool_exit::note_failure();
         eprintln!("Mismatches in :{}", path.display());
     }
     for (indexed, found) in mismatches {

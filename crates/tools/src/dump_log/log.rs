@@ -38,6 +38,7 @@ pub fn dump(path: &Path, parsed: &Parsed, decoder: Option<&Decoder>) -> Result<(
     }
     let invalid = bytes.len() - batches.consumed();
     if invalid > 0 && max == i64::from(i32::MAX) {
+        crate::tool_exit::note_failure();
         say!("Found {invalid} invalid bytes at the end of {name}");
     }
     Ok(())

@@ -52,8 +52,7 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let files = parsed.required("files")?;
-    let classes =
-        ["value-decoder-class", "key-decoder-class"].map(|option| parsed.values(option).first().copied());
+    let classes = ["value-decoder-class", "key-decoder-class"].map(|option| parsed.first(option));
     let unknown = classes.into_iter().flatten().find(|class| !class.ends_with("StringDecoder"));
     let decoder = decoder::Decoder::from_options(parsed);
     for file in files.split(',') {
@@ -68,7 +67,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             Some("timeindex") => index::times(path, parsed)?,
             Some("snapshot") => index::producers(path)?,
             Some("txnindex") => index::transactions(path)?,
-            _ => eprintln!("Ignoring unknown file {file}"),
+            _ => {
+                crate::tool_exit::note_failure();
+                eprintln!("Ignoring unknown file {file}");
+            }
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-use super::{Argument, Kind, OptionDefinition};
+use super::{Argument, Kind, OptionDefinition, unused};
 use crate::ToolExit;
 use crate::output::say;
 
@@ -12,6 +12,8 @@ pub struct Parsed {
     /// Options in the order given. The value is None for an option without an argument.
     given: Vec<(&'static str, Option<String>)>,
     defaults: Vec<(&'static str, &'static str)>,
+    /// A sentence for each argument that has no effect.
+    unused: Vec<String>,
 }
 
 impl Parsed {
@@ -21,11 +23,20 @@ impl Parsed {
         let mut rest = arguments;
         while let Some((first, remaining)) = rest.split_first() {
             rest = remaining;
-            let Some(body) = first.strip_prefix("--").or(first.strip_prefix('-')) else { continue };
-            match body {
-                "" if first == "--" => break,
-                "" => continue,
-                _ => {}
+            let next_index = arguments.len() - rest.len();
+            if first == "--" {
+                parsed
+                    .unused
+                    .extend((next_index..arguments.len()).map(|index| unused::stray(arguments, index)));
+                break;
+            }
+            let body = first.strip_prefix("--").or(first.strip_prefix('-')).unwrap_or_default();
+            if body.is_empty() {
+                // An empty argument comes from a script's unset variable, and asks for nothing.
+                if !first.is_empty() {
+                    parsed.unused.push(unused::stray(arguments, next_index - 1));
+                }
+                continue;
             }
             let (name, inline) = match body.split_once('=') {
                 Some((name, value)) => (name, Some(value).filter(|value| !value.is_empty())),
@@ -37,9 +48,38 @@ impl Parsed {
             }
             let option = find(options, name, first.starts_with("--"))?;
             let value = take_value(option, inline, &mut rest)?;
+            if option.argument == Argument::None && inline.is_some_and(|value| value != "true") {
+                parsed
+                    .unused
+                    .push(format!("The option --{name} takes no value, and is on whenever it is given."));
+            }
             parsed.given.push((option.name, value));
         }
+        let given = options.iter().filter(|option| parsed.has(option.name));
+        let without_effect: Vec<String> =
+            given.filter_map(|option| unused::option(option, |name| parsed.has(name))).collect();
+        parsed.unused.extend(without_effect);
         Ok(parsed)
+    }
+
+    /// A sentence for each argument that has no effect.
+    pub fn unused(&self) -> &[String] {
+        &self.unused
+    }
+
+    pub fn warn_of_unused(&self) {
+        for text in &self.unused {
+            eprintln!("WARN {text}");
+        }
+    }
+
+    /// The first value of an option whose other values Kafka's tool ignores.
+    pub fn first(&self, name: &str) -> Option<&str> {
+        let values = self.values(name);
+        if values.len() > 1 {
+            eprintln!("WARN Only the first --{name} has an effect.");
+        }
+        values.first().copied()
     }
 
     /// Refuses a command line that lacks any option marked as required in `options`.

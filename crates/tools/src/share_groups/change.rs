@@ -56,7 +56,7 @@ pub async fn delete_offsets(admin: &Admin, parsed: &Parsed) -> Result<(), ToolEx
             Some(InvalidGroupId | GroupIdNotFound | GroupAuthorizationFailed | NonEmptyGroup) => {
                 print_error(&error.to_string())
             }
-            Some(TopicAuthorizationFailed | UnknownTopicOrPartition) => {}
+            Some(TopicAuthorizationFailed | UnknownTopicOrPartition) => crate::tool_exit::note_failure(),
             _ => print_error(&format!("Encounter some unknown error: {}", java_text(error))),
         }
     }

@@ -22,7 +22,7 @@ pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
         });
     }
     let asks_for_help = arguments.is_empty() || is_help(&arguments[0]);
-    // Kafka's tool ignores words that are not options, so a command line with one of its actions (such as `--list`) is
+    // Kafka's tool accepts words that are not options, so a command line with one of its actions (such as `--list`) is
     // valid and is passed on to the tool.
     let has_action = forms.iter().any(|form| arguments.iter().any(|word| word == form.options[0]));
     let is_for_tool = called != noun || !asks_for_help && (first.starts_with('-') || has_action);
@@ -89,8 +89,11 @@ fn form_help(form: &Form) -> String {
     if !is_kafka_tool(tool) {
         return out + &examples(noun, tool, verb);
     }
-    let options: Vec<&str> =
-        form.options.iter().map(|word| if *word == "{}" { *name } else { word }).collect();
+    let options: Vec<&str> = form
+        .options
+        .iter()
+        .map(|word| if *word == "{}" { name.trim_end_matches('.') } else { word })
+        .collect();
     let _ = writeln!(out, "\nShort for: kafka-{tool} {}", options.join(" "));
     let _ = writeln!(out, "For the other flags of that tool, see: barnabas kafka-{tool} --help");
     out

@@ -82,6 +82,7 @@ fn print_group_outcomes(deleted: &[String], failed: &[(String, String)]) {
 
 fn print_topic_outcomes(outcomes: &[(String, Result<(), Error>)]) {
     if outcomes.iter().any(|(_, outcome)| outcome.is_err()) {
+        crate::tool_exit::note_failure();
         say!("Deletion of some associated internal topics failed:");
         for (name, outcome) in outcomes {
             let Err(error) = outcome else { continue };

@@ -1,5 +1,6 @@
 //! Implements `--create`, and parses replica assignments, which `--alter` uses too.
 
+use client::Properties;
 use protocol::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
@@ -8,7 +9,7 @@ use protocol::{ErrorCode, Str};
 use crate::admin::Admin;
 use crate::options::Parsed;
 use crate::output::say;
-use crate::{ToolExit, json_input};
+use crate::{ToolExit, connecting, consumer_groups, json_input};
 
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let topic = creatable_topic(parsed)?;
@@ -31,6 +32,36 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     }
     say!("Created topic {name}.");
     Ok(())
+}
+
+/// Creates those of the topics that do not exist, each with its configs and the cluster's defaults.
+pub fn create_missing_topics(client: &Properties, topics: &[(&str, &[(&str, &str)])]) -> Result<(), String> {
+    let create = async {
+        let admin = Admin::new(connecting::silent_cluster(client)?);
+        for &(name, configs) in topics {
+            if consumer_groups::partitions_of(&admin, name).await.is_ok() {
+                continue;
+            }
+            let config = |&(name, value): &(&str, &str)| CreatableTopicConfig {
+                name: Str::from(name),
+                value: Some(Str::from(value)),
+            };
+            let topic = CreatableTopic {
+                name: Str::from(name),
+                num_partitions: -1,
+                replication_factor: -1,
+                assignments: Vec::new(),
+                configs: configs.iter().map(config).collect(),
+            };
+            for (_, outcome) in admin.create_topics(vec![topic]).await? {
+                if outcome.as_ref().is_err_and(|error| error.code() != Some(ErrorCode::TopicAlreadyExists)) {
+                    outcome?;
+                }
+            }
+        }
+        Ok(())
+    };
+    connecting::block_on(create).map_err(ToolExit::into_message)
 }
 
 fn creatable_topic(parsed: &Parsed) -> Result<CreatableTopic, ToolExit> {

@@ -16,6 +16,7 @@ use crate::connecting::block_on;
 use crate::options::Parsed;
 use crate::output::say;
 
+pub use create::create_missing_topics;
 pub use describe::{Partition, selected};
 pub use options::{COMMAND_LINE, check};
 

@@ -1,6 +1,6 @@
 //! Tests starting nodes and clusters: ports, directories, messages and log files.
 
-use super::user::{User, unused_ports, wait_until};
+use super::user::{User, unused_ports};
 
 fn user_with_files() -> User {
     let user = User::new();
@@ -112,7 +112,63 @@ fn a_running_node_rotates_its_log_file() {
 fn a_daemon_does_not_append_to_the_file_of_an_earlier_day() {
     let user = User::new();
     user.run(0, "mkdir logs; echo old > logs/kafkaServer.out; touch -d 2020-02-03T12:00Z logs/*");
-    user.run(0, "barnabas kafka-run-class -daemon kafka.Kafka missing");
-    wait_until(|| user.read("logs/kafkaServer.out").starts_with("barnabas: missing: No such file"));
+    user.expect(1, "barnabas kafka-run-class -daemon kafka.Kafka missing", "missing: No such file");
+    assert!(user.read("logs/kafkaServer.out").starts_with("barnabas: missing: No such file"));
     assert_eq!(user.read("logs/kafkaServer.out.2020-02-03.1"), "old\n");
+}
+
+/// Kills the process that `--daemon` has announced.
+struct Daemon<'a>(&'a User, String);
+
+impl Drop for Daemon<'_> {
+    fn drop(&mut self) {
+        let pid = self.1.split_once("Process ").and_then(|(_, rest)| rest.split(' ').next());
+        self.0.run(0, &format!("kill -9 {}; true", pid.unwrap_or_default()));
+    }
+}
+
+#[test]
+fn a_daemon_is_ready_or_fails_with_the_cause() {
+    let user = user_with_files();
+    let port = unused_ports();
+    let daemon = Daemon(&user, user.run(0, &format!("barnabas --port {port} --daemon")));
+    assert!(daemon.1.contains("is ready") && user.read("logs/kafkaServer.out").contains("is ready on"));
+    user.expect(1, &format!("barnabas --port {port} --data other --daemon"), "in use");
+    user.expect(1, "barnabas server server.properties --override num.partitions=x -daemon", "Not a number");
+    let worker = format!("bootstrap.servers=localhost:{port}\nlisteners=http://127.0.0.1:{port}\n");
+    let converters = "key.converter=StringConverter\nvalue.converter=StringConverter\n";
+    std::fs::write(user.path("w"), format!("{worker}{converters}offset.storage.file.filename=o")).unwrap();
+    user.expect(1, "barnabas connect-standalone -daemon w", "in use");
+}
+
+#[test]
+fn a_daemon_does_not_wait_for_the_nodes_that_are_started_after_it() {
+    let user = User::new();
+    user.run(0, &format!("barnabas secure --host localhost --nodes 3 --port {} --folder c", unused_ports()));
+    let daemon = Daemon(&user, user.run(0, "cd c; barnabas server node-1.properties --daemon"));
+    assert!(daemon.1.contains("once it has reached its cluster"), "{}", daemon.1);
+}
+
+#[test]
+fn a_file_for_zookeeper_runs_with_the_command_in_its_error() {
+    let user = User::new();
+    user.run(
+        0,
+        r"printf 'broker.id=0\nhost.name=localhost\nlog.dirs=d\nzookeeper.connect=localhost:2181\n' > old",
+    );
+    let advice = user.expect(1, "barnabas server old", "  node.id=0\n");
+    let node = user.start(advice.lines().nth(1).unwrap());
+    assert!(node.output.contains("(node 0, ") && !node.output.contains("warning"), "{}", node.output);
+    user.expect(0, &suggested(&node.output), "hello\n");
+}
+
+#[test]
+fn each_node_of_a_cluster_gets_the_services_and_consoles_leave_them_their_ports() {
+    let user = User::new();
+    let start = format!("barnabas cluster start --nodes 2 --connect --port {}", unused_ports());
+    let output = user.run(0, &format!("{start} && cat barnabas-cluster/*.log; barnabas cluster stop"));
+    let workers = output.lines().find_map(|line| line.strip_prefix("Kafka Connect: "));
+    assert_eq!(workers.map(|urls| urls.split(',').count()), Some(2), "{output}");
+    let mut consoles = output.lines().filter(|line| line.starts_with("Console: "));
+    assert!(consoles.all(|line| !line.ends_with(":8081") && !line.ends_with(":8083")), "{output}");
 }

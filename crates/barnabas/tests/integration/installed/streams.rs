@@ -18,10 +18,8 @@ fn demo_counts_again_after_a_reset(protocol: &str) {
     let server = format!("--bootstrap-server localhost:{}", node.port);
     user.run(0, &format!("echo group.protocol={protocol} > 'my file'"));
     let flags = format!("{server} --command-config 'my file'");
-    let advice = user.expect(1, &format!("barnabas streams-demo word-count {server}"), "does not exist");
-    for command in advice.lines().filter(|line| line.starts_with("  barnabas ")) {
-        user.expect(0, command, "Created topic streams-");
-    }
+    let demo = start_demo(&user, &flags, 1);
+    user.expect(0, &format!("barnabas topics describe streams-wordcount-output {server}"), "=compact");
     let write = format!("barnabas console-producer {server} --topic streams-plaintext-input");
     user.run(0, &format!("echo 'Hello Kafka, hello!' | {write}"));
     let check_output = |runs: usize| {
@@ -32,7 +30,6 @@ fn demo_counts_again_after_a_reset(protocol: &str) {
         assert_eq!(counts, "hello\t1\nkafka\t1\nhello\t2\n".repeat(runs));
     };
 
-    let demo = start_demo(&user, &flags, 1);
     check_output(1);
     user.expect(1, &format!("{RESET} {server}"), "is still active");
     demo.stop();
