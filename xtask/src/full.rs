@@ -26,6 +26,7 @@ pub const STEPS: &[&str] = &[
     "interop mirror",
     "interop acl",
     "interop tls",
+    "interop testing",
     "interop dsl",
     "interop connect",
     "interop console",

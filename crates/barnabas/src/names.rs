@@ -38,10 +38,18 @@ Try a cluster of several nodes on this machine:
 Try Kafka Streams for Rust:
   streams-demo word-count                   counts the words in streams-plaintext-input, as Kafka's own demo does
 
+Write and read records, with the topic's schema if it has one:
+  produce TOPIC                             lines, JSON or CSV, for example: barnabas produce orders --file orders.csv
+  consume TOPIC                             for example: barnabas consume orders --last 10 --follow
+
 Short forms for topics and groups:
   topics list|create|describe|alter|delete  for example: barnabas topics create orders --partitions 3
   groups list|describe|reset|delete
   dead-letters list|show|resend             the records that share groups have given up
+
+Short forms for the schema registry and Connect:
+  schemas list|show|register|check|delete   for example: barnabas schemas register orders-value --file order.avsc
+  connectors list|plugins|describe|create|update|pause|resume|stop|restart|delete
 
 Short forms for replicas:
   leaders elect                             elects the preferred leader of every partition
@@ -52,9 +60,10 @@ Short forms for replicas:
 Short forms for a secured cluster:
   users list|add|remove                     the users of SCRAM, for example: barnabas users add alice
   acls list|allow|deny|remove               for example: barnabas acls allow alice --producer --topic orders
+  profiles list|show|set|delete             the addresses and the login of a cluster, for --profile NAME
 
 Short forms that list or describe accept --json, for programs.
-Every command that connects takes its login from --command-config FILE, or from $BARNABAS_COMMAND_CONFIG.
+Every command that connects takes its login from --command-config FILE, $BARNABAS_PROFILE or $BARNABAS_COMMAND_CONFIG.
 
 Kafka's tools, with the same options (the prefix kafka- is optional):
   kafka-topics  kafka-configs  kafka-consumer-groups  kafka-groups  kafka-get-offsets  kafka-delete-records

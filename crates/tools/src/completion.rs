@@ -91,8 +91,8 @@ fn of_command(called: &str, words: &[String], typed: &str, own: &[Command]) -> V
         return values(last, typed);
     }
     if let Some(form) = form {
-        let needs_existing_name =
-            form.verb != "create" && (form.takes_several() || form.name_index(&words[1..]).is_none());
+        let needs_existing_name = form.verb != "create"
+            && (form.takes_several() || form.name_index(form.after_verb(words)).is_none());
         return form
             .name_flag()
             .filter(|_| needs_existing_name)

@@ -1,5 +1,5 @@
 //! Connects the tools to the cluster that is specified by --bootstrap-server, --command-config and --command-property.
-//! `BARNABAS_COMMAND_CONFIG` names the file of every command that has no --command-config.
+//! A profile, or else `BARNABAS_COMMAND_CONFIG`, gives the file of every command that has no --command-config.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
@@ -7,21 +7,44 @@ use std::sync::{Mutex, PoisonError};
 
 use client::{ClientKind, Cluster, ClusterOptions, Properties, ShareConsumer};
 
-use crate::ToolExit;
 use crate::options::Parsed;
+use crate::{ToolExit, profiles};
 
 const CONFIG_VARIABLE: &str = "BARNABAS_COMMAND_CONFIG";
 
-/// The file that `BARNABAS_COMMAND_CONFIG` names, unless the variable is empty.
+/// The file of the profile, or else the one that `BARNABAS_COMMAND_CONFIG` names, unless the variable is empty.
 pub fn default_config() -> Option<String> {
-    std::env::var_os(CONFIG_VARIABLE)
-        .map(|path| path.to_string_lossy().into_owned())
-        .filter(|path| !path.is_empty())
+    let of_profile = profiles::current().map(|name| profiles::path(&name).into_os_string());
+    let path = of_profile.or_else(|| std::env::var_os(CONFIG_VARIABLE));
+    path.map(|path| path.to_string_lossy().into_owned()).filter(|path| !path.is_empty())
 }
 
-/// Reads the client's properties from the file that an option names. Without the option, reads the file of
-/// `BARNABAS_COMMAND_CONFIG`, if there is one.
+/// Reads the properties of a client of brokers from the file that an option names, or else from the default file.
 pub fn command_config(path: Option<&str>) -> Result<Properties, ToolExit> {
+    all_properties(path).map(of_brokers)
+}
+
+/// Removes the properties of the schema registry and of Connect.
+pub fn of_brokers(mut properties: Properties) -> Properties {
+    let is_of_connect =
+        |key: &str| ["connect.url", "connect.basic.", "connect.ssl."].iter().any(|it| key.starts_with(it));
+    properties.retain(|key, _| !barnabas_schema_client::is_setting(key) && !is_of_connect(key));
+    properties
+}
+
+/// The properties for `produce` and `consume`. A profile may have those of both.
+pub fn record_client_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
+    let mut properties = command_config(parsed.value("command-config")?)?;
+    check_for(&[ClientKind::Admin, ClientKind::Producer, ClientKind::Consumer], &properties)?;
+    properties.insert("bootstrap.servers".to_owned(), parsed.required("bootstrap-server")?.to_owned());
+    Ok(properties)
+}
+
+/// Like `command_config`, with the properties of the services.
+pub fn all_properties(path: Option<&str>) -> Result<Properties, ToolExit> {
+    if let (None, Some(name)) = (path, profiles::current()) {
+        return profiles::read(&name);
+    }
     match (path, default_config()) {
         (Some(path), _) => properties_file(path),
         (None, None) => Ok(Properties::new()),

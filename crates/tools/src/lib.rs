@@ -13,9 +13,11 @@ mod cluster;
 pub mod completion;
 mod configs;
 mod connecting;
+mod connectors;
 mod console_consumer;
 mod console_producer;
 mod console_share_consumer;
+mod consume;
 mod consumer_groups;
 mod consumer_perf_test;
 pub mod dates;
@@ -42,11 +44,15 @@ mod metadata_quorum;
 mod metadata_shell;
 mod options;
 mod output;
+mod produce;
 mod producer_perf_test;
+mod profiles;
 mod prompts;
 mod reassign;
 mod replica_verification;
+mod schemas;
 mod secrets;
+mod services;
 mod share_consumer_perf_test;
 mod share_groups;
 mod short_forms;
@@ -58,6 +64,7 @@ mod throttle;
 mod tool_exit;
 mod topics;
 mod transactions;
+mod units;
 mod users;
 mod uuid;
 mod verifiable_consumer;
@@ -157,6 +164,12 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
 /// The tools behind those short forms that match none of Kafka's tools. They cannot be called by these names.
 const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("acls-remove", acls::removal::main, ToolArguments::Options(&acls::removal::COMMAND_LINE)),
+    ("connectors", connectors::main, ToolArguments::Options(&connectors::COMMAND_LINE)),
+    ("consume", consume::main, ToolArguments::Options(&consume::COMMAND_LINE)),
+    ("produce", produce::main, ToolArguments::Options(&produce::COMMAND_LINE)),
+    ("profiles", profiles::main, ToolArguments::Options(&profiles::COMMAND_LINE)),
+    ("schemas", schemas::main, ToolArguments::Options(&schemas::COMMAND_LINE)),
+    ("topics-alter", topics::alter::main, ToolArguments::Options(&topics::alter::COMMAND_LINE)),
     ("dead-letters", dead_letters::main, ToolArguments::Options(&dead_letters::COMMAND_LINE)),
     ("scram-users", users::main, ToolArguments::Options(&users::COMMAND_LINE)),
 ];
@@ -170,7 +183,7 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
         return Some(ended);
     }
     if let Some(form) = short_forms::find(name, &arguments) {
-        return form.run(&arguments[1..]);
+        return form.run(form.after_verb(&arguments));
     }
     if !names().any(|tool| tool == name) {
         return None;

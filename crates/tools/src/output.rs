@@ -5,8 +5,10 @@
 use std::fmt::Arguments;
 use std::io::{ErrorKind, Write};
 
+use serde_json::Value;
+
 /// The exit code that a shell reports for a process killed by SIGPIPE.
-const SIGPIPE_EXIT_CODE: i32 = 141;
+pub const SIGPIPE_EXIT_CODE: u8 = 141;
 
 /// Like `println!`, but ends the process if standard output is closed.
 macro_rules! say {
@@ -19,6 +21,30 @@ pub fn line(text: Arguments<'_>) {
     if let Err(error) = out.write_fmt(text).and_then(|()| out.write_all(b"\n")) {
         drop(out);
         cannot_print(error.kind() == ErrorKind::BrokenPipe, &format!("failed printing to stdout: {error}"));
+    }
+}
+
+/// Prints objects as a JSON array, or their fields `columns` as a table.
+pub fn table(columns: &[&str], rows: Vec<Value>, as_json: bool) {
+    if as_json {
+        return say!("{:#}", Value::Array(rows));
+    }
+    let cell = |value: &Value| match value {
+        Value::Null => "-".to_owned(),
+        Value::String(text) => text.replace(char::is_control, "?"),
+        other => other.to_string(),
+    };
+    let mut lines = vec![String::new(); rows.len() + 1];
+    for column in columns {
+        let mut cells = vec![column.to_uppercase().replace('_', "-")];
+        cells.extend(rows.iter().map(|row| cell(&row[column])));
+        let width = cells.iter().map(|cell| cell.chars().count()).max().unwrap_or(0);
+        for (line, cell) in lines.iter_mut().zip(cells) {
+            line.push_str(&format!("{cell:width$}  "));
+        }
+    }
+    for line in lines {
+        say!("{}", line.trim_end());
     }
 }
 
@@ -47,7 +73,7 @@ pub fn note_write_failure(error: &std::io::Error) {
 
 fn cannot_print(is_closed: bool, text: &str) -> ! {
     if is_closed {
-        std::process::exit(SIGPIPE_EXIT_CODE);
+        std::process::exit(SIGPIPE_EXIT_CODE.into());
     }
     let _ = writeln!(std::io::stderr(), "{text}");
     std::process::exit(1);

@@ -3,14 +3,16 @@
 
 mod help;
 mod several;
+mod table;
 
 use std::process::ExitCode;
 
 pub use help::print_help;
+use table::FORMS;
 
 use crate::flags::{self, Flag};
 use crate::options::Parsed;
-use crate::{ToolArguments, connecting, json, spelling, tool_exit};
+use crate::{ToolArguments, connecting, json, profiles, spelling, tool_exit, units};
 
 pub const DEFAULT_SERVER: &str = "localhost:9092";
 
@@ -19,6 +21,7 @@ type Words = &'static [&'static str];
 /// A short form: a noun and a verb, such as `topics list`, and the tool command line that they expand to.
 pub struct Form {
     noun: &'static str,
+    /// Empty for a command without verbs, such as `produce`.
     pub verb: &'static str,
     pub tool: &'static str,
     /// The arguments passed to the tool. `{}` is replaced by the name (of a topic, for example) that the user types
@@ -49,145 +52,22 @@ impl Form {
     }
 }
 
-const FORMS: &[Form] = &[
-    form("topics", "list", "topics", &["--list"]).about("Lists the topics.", &["exclude-internal", "json"]),
-    form("topics", "create", "topics", &["--create", "--topic", "{}"])
-        .for_name("TOPIC...")
-        .about("Creates topics.", &["partitions", "replication-factor", "config", "if-not-exists"]),
-    form("topics", "describe", "topics", &["--describe", "--topic", "{}"]).for_name("[TOPIC]...").about(
-        "Describes topics and their partitions. Without a name: all topics.",
-        &["under-replicated-partitions", "unavailable-partitions", "json"],
-    ),
-    form("topics", "delete", "topics", &["--delete", "--topic", "{}"])
-        .for_name("TOPIC...")
-        .about("Deletes topics.", &["if-exists"]),
-    form("topics", "alter", "topics", &["--alter", "--topic", "{}"])
-        .for_name("TOPIC...")
-        .about("Increases the number of partitions of a topic.", &["partitions"]),
-    form("groups", "list", "groups", &["--list"])
-        .about("Lists the groups.", &["group-type", "consumer", "json"]),
-    form("groups", "describe", "consumer-groups", &["--describe", "--all-partitions", "--group", "{}"])
-        .for_name("[GROUP]...")
-        .about(
-            "Shows the offsets and the lag of a group. Without a name: all groups.",
-            &["members", "state", "verbose", "json"],
-        ),
-    form("groups", "delete", "consumer-groups", &["--delete", "--group", "{}"])
-        .for_name("GROUP...")
-        .about("Deletes groups with their offsets.", &[]),
-    form("groups", "reset", "consumer-groups", &["--reset-offsets", "--all-partitions", "--group", "{}"])
-        .for_name("GROUP")
-        .about(
-            "Resets the offsets of a group. The group must have no members.",
-            &["topic", "all-topics", "to-earliest", "to-latest", "to-offset", "dry-run", "execute"],
-        ),
-    form("dead-letters", "list", "dead-letters", &["--list", "--topic", "{}"]).for_name("[TOPIC]").about(
-        "Lists the records that share groups have given up, and says which ones retention has deleted.",
-        &["group", "open", "newest", "limit", "after", "json"],
-    ),
-    form("dead-letters", "show", "dead-letters", &["--show", "--topic", "{}"])
-        .for_name("[TOPIC]")
-        .about("Shows a dead letter with its original record.", &["letter", "group", "json"]),
-    form("dead-letters", "resend", "dead-letters", &["--resend", "--topic", "{}"]).for_name("[TOPIC]").about(
-        "Writes the originals to their topics again. Skips the letters that were resent before.",
-        &["letter", "all", "group", "to-topic", "dry-run", "json"],
-    ),
-    form("leaders", "elect", "leader-election", &["--election-type", "preferred", "--all-topic-partitions"])
-        .about("Elects the preferred leader of every partition.", &[]),
-    form("quorum", "describe", "metadata-quorum", &["describe", "--status"])
-        .about("Shows the leader and the voters of the metadata quorum.", &["json"]),
-    form("quorum", "replicas", "metadata-quorum", &["describe", "--replication"]).about(
-        "Shows the log end offset and the lag of each replica of the metadata log.",
-        &["human-readable", "json"],
-    ),
-    form("reassignments", "list", "reassign-partitions", &["--list"])
-        .about("Lists the reassignments that are in progress.", &["json"]),
-    form(
-        "reassignments",
-        "generate",
-        "reassign-partitions",
-        &["--generate", "--topics-to-move-json-file", "{}"],
-    )
-    .for_name("FILE")
-    .about(
-        "Proposes new replicas for the topics in FILE. Changes nothing.",
-        &["broker-list", "disable-rack-aware"],
-    ),
-    form("reassignments", "execute", "reassign-partitions", &["--execute", "--reassignment-json-file", "{}"])
-        .for_name("FILE")
-        .about("Starts the reassignment that FILE describes.", &["throttle", "additional"]),
-    form("reassignments", "verify", "reassign-partitions", &["--verify", "--reassignment-json-file", "{}"])
-        .for_name("FILE")
-        .about(
-            "Shows the progress of a reassignment. Removes the throttles once it is complete.",
-            &["preserve-throttles"],
-        ),
-    form("reassignments", "cancel", "reassign-partitions", &["--cancel", "--reassignment-json-file", "{}"])
-        .for_name("FILE")
-        .about("Cancels the reassignments in FILE that are still in progress.", &["preserve-throttles"]),
-    form("users", "list", "scram-users", &["--list"])
-        .about("Lists the users who log in with SCRAM.", &["json"]),
-    form("users", "add", "scram-users", &["--add", "--user", "{}"]).for_name("USER").about(
-        "Adds a user, or changes the password. Asks for the password, or reads it from standard input.",
-        &["mechanism", "iterations"],
-    ),
-    form("users", "remove", "scram-users", &["--remove", "--user", "{}"])
-        .for_name("USER...")
-        .about("Removes users. Their ACLs remain.", &["mechanism"]),
-    form("acls", "list", "acls", &["--list", "--principal", "{}"]).for_name("[USER]").about(
-        "Lists the ACLs of a user. Without a name: all ACLs.",
-        &["topic", "group", "cluster", "transactional-id", "resource-pattern-type", "json"],
-    ),
-    form("acls", "allow", "acls", &["--add", "--allow-principal", "{}"]).for_name("USER").about(
-        "Allows a user operations on resources.",
-        &[
-            "producer",
-            "consumer",
-            "operation",
-            "topic",
-            "group",
-            "cluster",
-            "transactional-id",
-            "resource-pattern-type",
-            "allow-host",
-        ],
-    ),
-    form("acls", "deny", "acls", &["--add", "--deny-principal", "{}"]).for_name("USER").about(
-        "Denies a user operations on resources, even if other ACLs allow them.",
-        &["operation", "topic", "group", "cluster", "transactional-id", "resource-pattern-type", "deny-host"],
-    ),
-    form("acls", "remove", "acls-remove", &["--remove", "--principal", "{}"]).for_name("USER").about(
-        "Removes all ACLs of a user, or those that the flags select. Shows them and asks first.",
-        &[
-            "producer",
-            "consumer",
-            "operation",
-            "topic",
-            "group",
-            "cluster",
-            "transactional-id",
-            "resource-pattern-type",
-            "force",
-        ],
-    ),
-];
-
 /// The short form whose verb is the first argument.
 pub fn find(noun: &str, arguments: &[String]) -> Option<&'static Form> {
-    let verb = arguments.first()?;
-    FORMS.iter().find(|form| form.noun == noun && form.verb == verb)
+    let is_verb = |verb: &str| verb.is_empty() || arguments.first().is_some_and(|first| first == verb);
+    FORMS.iter().find(|form| form.noun == noun && is_verb(form.verb))
 }
 
 impl Form {
     /// Runs the tool. Here and below, `words` are the arguments after the verb.
     pub fn run(&self, words: &[String]) -> Option<ExitCode> {
-        let lines = several::split(self, words);
-        let mut calls: Vec<Vec<String>> = lines.iter().map(|words| self.expand(words)).collect();
-        let checked = lines.iter().try_for_each(|words| self.check(words));
-        if let Err(text) = checked.and_then(|()| calls.iter().try_for_each(|call| self.refuse_unused(call))) {
-            eprintln!("barnabas {} {}: {text}", self.noun, self.verb);
-            return Some(ExitCode::FAILURE);
-        }
+        let mut calls = match self.calls(words) {
+            Ok(calls) => calls,
+            Err(text) => {
+                eprintln!("barnabas {}: {text}", self.title());
+                return Some(ExitCode::FAILURE);
+            }
+        };
         let prints_json_itself = flags::of_tool(self.tool, &[]).iter().any(|flag| flag.name == "--json");
         if !prints_json_itself && words.iter().any(|word| word == "--json") {
             for call in &mut calls {
@@ -205,15 +85,70 @@ impl Form {
         Some(tool_exit::with_failures(code))
     }
 
+    pub fn after_verb<'a>(&self, arguments: &'a [String]) -> &'a [String] {
+        &arguments[usize::from(!self.verb.is_empty())..]
+    }
+
+    fn title(&self) -> String {
+        format!("{} {}", self.noun, self.verb).trim_end().to_owned()
+    }
+
+    /// The option with the address of what the command talks to.
+    fn address_option(&self) -> Option<&'static str> {
+        match self.noun {
+            "profiles" => None,
+            "schemas" => Some("schema-registry-url"),
+            "connectors" => Some("connect-url"),
+            _ => Some("bootstrap-server"),
+        }
+    }
+
+    /// The tool's arguments for each name. All are checked before the first call.
+    fn calls(&self, words: &[String]) -> Result<Vec<Vec<String>>, String> {
+        let words = self.without_profile(words)?;
+        let mut calls = Vec::new();
+        for line in several::split(self, &words) {
+            self.check(&line)?;
+            let mut call = self.expand(&line);
+            if self.noun == "topics" {
+                convert_units(&mut call)?;
+            }
+            self.refuse_unused(&call)?;
+            calls.push(call);
+        }
+        Ok(calls)
+    }
+
+    /// Applies `--profile`, which the tools do not know, and returns the other words.
+    fn without_profile(&self, words: &[String]) -> Result<Vec<String>, String> {
+        let is_profile = |word: &str| word == "--profile" || word.starts_with("--profile=");
+        let flags = flags::without_values(words, &self.all_flags());
+        let Some(&(index, flag)) = flags.iter().find(|(_, word)| is_profile(word)) else {
+            return Ok(words.to_vec());
+        };
+        let end = index + if flag == "--profile" { 2 } else { 1 };
+        let name = words.get(index..end).and_then(|own| flags::value_of(own, "--profile"));
+        profiles::choose(name.ok_or("--profile needs a name")?);
+        if flags::value_of(words, "--command-config").is_some() {
+            return Err("--profile cannot be used with --command-config".to_owned());
+        }
+        Ok([&words[..index], &words[end..]].concat())
+    }
+
     /// A command that changes something must not do a part of what was asked. The others get the tool's warning.
     fn refuse_unused(&self, arguments: &[String]) -> Result<(), String> {
-        let only_reads = matches!(self.verb, "list" | "describe" | "show" | "generate");
+        let only_reads =
+            matches!(self.verb, "list" | "describe" | "show" | "generate") || self.noun == "consume";
         let Some(ToolArguments::Options(line)) = crate::arguments_of(self.tool) else { return Ok(()) };
         // The tool itself reports a command line that it cannot parse.
         let parsed = Parsed::parse(line.options, arguments).unwrap_or_default();
         match parsed.unused().first() {
             Some(_) if (self.noun, self.verb) == ("users", "add") => {
                 Err("name one user. The password is asked for, or read from standard input".to_owned())
+            }
+            Some(_) if self.noun == "profiles" && parsed.has("user") => {
+                Err("an argument has no effect. The password is asked for, or read from standard input"
+                    .to_owned())
             }
             Some(text) if !only_reads => Err(format!("{text} Nothing was changed.")),
             _ => Ok(()),
@@ -254,6 +189,9 @@ impl Form {
         }
         if self.flags.contains(&"json") {
             flags.push(Flag { name: "--json".to_owned(), takes_value: false, choices: &[] });
+        }
+        if self.address_option().is_some() {
+            flags.push(Flag { name: "--profile".to_owned(), takes_value: true, choices: &[] });
         }
         flags
     }
@@ -308,11 +246,26 @@ impl Form {
                 out.push("--all-groups".to_owned());
             }
         }
-        if !rest.iter().any(|word| word.starts_with("--bootstrap-")) {
+        let needs_brokers = self.address_option() == Some("bootstrap-server");
+        if needs_brokers && !rest.iter().any(|word| word.starts_with("--bootstrap-")) {
             out.extend(["--bootstrap-server".to_owned(), default_servers(&rest)]);
         }
         [out, rest].concat()
     }
+}
+
+/// Replaces the durations and sizes in the values of `--config` by numbers.
+fn convert_units(arguments: &mut [String]) -> Result<(), String> {
+    let mut is_config = false;
+    for word in arguments {
+        if is_config {
+            *word = units::in_config(word)?;
+        } else if let Some(config) = word.strip_prefix("--config=") {
+            *word = format!("--config={}", units::in_config(config)?);
+        }
+        is_config = word == "--config";
+    }
+    Ok(())
 }
 
 /// The brokers for a command line without --bootstrap-server.

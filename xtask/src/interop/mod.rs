@@ -20,6 +20,7 @@ mod quorum;
 mod quotas;
 mod schema_registry;
 mod storage;
+mod testing;
 mod tls;
 mod upgrade;
 
@@ -79,6 +80,8 @@ enum Command {
     SchemaRegistry(schema_registry::SchemaRegistry),
     /// Check Barnabas' logs with Apache Kafka's own tool
     Storage(storage::Storage),
+    /// Run the examples for pytest, JUnit and Go in docs/TESTING.md
+    Testing,
     /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
     Tls,
     /// Upgrade a cluster of the last release, or of Apache Kafka, node by node under load, and go back
@@ -108,6 +111,7 @@ impl Interop {
             Command::Quotas(command) => command.run(),
             Command::SchemaRegistry(command) => command.run(),
             Command::Storage(command) => command.run(),
+            Command::Testing => testing::run(),
             Command::Tls => tls::run(),
             Command::Upgrade(command) => command.run(),
         }

@@ -221,6 +221,9 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "metadata",
             "sasl",
             "calendar",
+            "tls",
+            "http-client",
+            "barnabas-schema-client",
         ],
     ),
     (

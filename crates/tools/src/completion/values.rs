@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use metadata::configs::{Kind, Scope, definition::Check, lookup, registry};
+use serde_json::Value;
 
 use crate::admin::Admin;
 use crate::flags::value_of;
 use crate::options::Parsed;
 use crate::short_forms::{DEFAULT_SERVER, default_servers};
-use crate::{ToolExit, connecting, consumer_groups};
+use crate::{ToolExit, connecting, consumer_groups, profiles};
 
 /// The timeout for querying the cluster. It is short because the user's shell is blocked meanwhile.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -39,6 +40,7 @@ const FIXED: &[(&str, &str)] = &[
 /// The completions for a flag's value. `words` are the earlier arguments, and `typed` is what has been typed of the
 /// value.
 pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<String> {
+    value_of(words, "--profile").into_iter().for_each(profiles::choose);
     match (flag, entity(words)) {
         (
             "--topic" | "--topic-list" | "--input-topics" | "--intermediate-topics" | "--internal-topics",
@@ -47,8 +49,17 @@ pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<Str
         ("--group" | "--group-id" | "--application-id", _) => cluster_names(Scope::Group, words),
         ("--broker" | "--broker-id" | "--broker-logger", _) => cluster_names(Scope::Broker, words),
         ("--entity-name", Some(scope)) => cluster_names(scope, words),
+        ("--profile", _) => profiles::names(),
+        ("--name", _) if tool == "profiles" => profiles::names(),
+        ("--format", _) if tool == "produce" => ["csv", "json", "lines"].map(String::from).into(),
+        ("--format", _) if tool == "schemas" => ["avro", "json", "protobuf"].map(String::from).into(),
+        ("--subject", _) => service_names(crate::schemas::names, "--schema-registry-url", words),
+        ("--connector", _) => service_names(crate::connectors::names, "--connect-url", words),
+        ("--delete-config", _) if tool == "topics-alter" => {
+            config_names(Scope::Topic).map(String::from).collect()
+        }
         ("--override", _) => configs(Scope::Broker, typed),
-        ("--config", _) if tool == "topics" => configs(Scope::Topic, typed),
+        ("--config", _) if tool.starts_with("topics") => configs(Scope::Topic, typed),
         ("--add-config", Some(scope)) => configs(scope, typed),
         ("--delete-config", Some(scope)) => config_names(scope).map(String::from).collect(),
         _ => {
@@ -107,6 +118,19 @@ fn cluster_names(scope: Scope, words: &[String]) -> Vec<String> {
     };
     let in_time = async { tokio::time::timeout(TIMEOUT, ask).await.unwrap_or(Ok(Vec::new())) };
     connecting::block_on(in_time).unwrap_or_default()
+}
+
+/// The subjects or the connectors. Empty if the service does not answer in time.
+fn service_names(
+    names: fn(&[String]) -> Result<Value, ToolExit>,
+    url_flag: &str,
+    words: &[String],
+) -> Vec<String> {
+    let given = |flag: &str| Some(format!("{flag}={}", unquoted(value_of(words, flag)?)));
+    let arguments: Vec<String> = [url_flag, "--command-config"].into_iter().filter_map(given).collect();
+    let (sender, answer) = std::sync::mpsc::channel();
+    std::thread::spawn(move || sender.send(names(&arguments).unwrap_or_default()).is_ok());
+    serde_json::from_value(answer.recv_timeout(TIMEOUT).unwrap_or_default()).unwrap_or_default()
 }
 
 /// An admin client for the cluster given on the partly typed command line. Only the connection flags are used, because

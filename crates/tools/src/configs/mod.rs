@@ -1,7 +1,7 @@
 //! kafka-configs: shows and changes the configs of topics, brokers, groups, client metrics and loggers, as
 //! well as quotas and SCRAM credentials.
 
-mod alter;
+pub mod alter;
 pub mod credentials;
 mod describe;
 mod entity;

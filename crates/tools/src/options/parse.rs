@@ -139,6 +139,14 @@ impl Parsed {
         }
     }
 
+    /// Refuses more than one of these options, without the help text.
+    pub fn at_most_one(&self, names: &[&str]) -> Result<(), ToolExit> {
+        match names.iter().filter(|name| self.has(name)).collect::<Vec<_>>().as_slice() {
+            [first, second, ..] => Err(ToolExit::error(format!("--{first} cannot be used with --{second}."))),
+            _ => Ok(()),
+        }
+    }
+
     /// For an option that has a new and a deprecated name, returns the name that the command line uses. Using the old
     /// name prints a warning, and using both is an error.
     pub fn spelling<'a>(&self, new: &'a str, old: &'a str) -> Result<&'a str, ToolExit> {

@@ -1,9 +1,7 @@
 //! Finds the arguments that Kafka's tools accept and then ignore, so that none is ignored silently.
 
 use super::OptionDefinition;
-
-/// Words that suggest a secret in their argument, or in a later one that has lost its quotes.
-const SECRET_WORDS: [&str; 7] = ["passw", "passphrase", "secret", "jaas", "hmac", "keystore.key", "scram"];
+use crate::secrets::suggests_secret;
 
 /// Options that the tool ignores if the second one is given too.
 const OVERRIDDEN: [(&str, &str); 5] = [
@@ -16,11 +14,8 @@ const OVERRIDDEN: [(&str, &str); 5] = [
 
 /// Describes the word at `index`, which belongs to no option.
 pub fn stray(arguments: &[String], index: usize) -> String {
-    let suggests_secret = |word: &String| {
-        let word = word.to_lowercase();
-        SECRET_WORDS.iter().any(|secret| word.contains(secret))
-    };
-    let shown = match arguments.iter().take(index + 1).any(suggests_secret) {
+    // An earlier secret may have lost its quotes.
+    let shown = match arguments.iter().take(index + 1).any(|word| suggests_secret(word)) {
         true => "An argument that may be part of a secret".to_owned(),
         false => format!("The argument '{}'", arguments[index]),
     };

@@ -15,7 +15,7 @@ pub fn print_help(called: &str, arguments: &[String]) -> Option<ExitCode> {
     let is_help = |word: &String| word == "--help" || word == "-h";
     let forms: Vec<&Form> = FORMS.iter().filter(|form| form.noun == noun).collect();
     let first = arguments.first().map(String::as_str).unwrap_or_default();
-    if let Some(form) = forms.iter().find(|form| form.verb == first) {
+    if let Some(form) = forms.iter().find(|form| form.verb == first || form.verb.is_empty()) {
         return arguments.iter().any(is_help).then(|| {
             print!("{}", form_help(form));
             ExitCode::SUCCESS
@@ -60,7 +60,9 @@ fn noun_help(noun: &str, forms: &[&Form]) -> String {
         let _ = writeln!(out, "  {left:width$}  {}", form.about);
     }
     out.push_str("\nEach command has its own --help.\n");
-    out.push_str("The broker is --bootstrap-server host:port,… (default: localhost:9092).\n");
+    if forms.iter().any(|form| form.address_option() == Some("bootstrap-server")) {
+        out.push_str("The broker is --bootstrap-server host:port,… (default: localhost:9092).\n");
+    }
     for tool in forms.iter().map(|form| form.tool).collect::<BTreeSet<_>>() {
         match is_kafka_tool(tool) {
             true => {
@@ -75,13 +77,24 @@ fn noun_help(noun: &str, forms: &[&Form]) -> String {
 fn form_help(form: &Form) -> String {
     let Form { noun, verb, name, about, tool, .. } = form;
     let named = if name.is_empty() { String::new() } else { format!(" {name}") };
-    let mut out = format!("usage: barnabas {noun} {verb}{named} [FLAGS]\n\n{about}\n\nflags:\n");
+    let mut out = format!("usage: barnabas {}{named} [FLAGS]\n\n{about}\n\nflags:\n", form.title());
     let mut rows: Vec<(String, String)> =
         form.flags.iter().filter_map(|flag| flag_help(tool, flag)).collect();
-    let server = ("--bootstrap-server <host:port,…>", "The brokers to connect to (default: localhost:9092).");
-    rows.push((server.0.to_owned(), server.1.to_owned()));
-    let config = ("--command-config <file>", "Properties of the client (default: $BARNABAS_COMMAND_CONFIG).");
-    rows.push((config.0.to_owned(), config.1.to_owned()));
+    let row = |left: &str, right: &str| (left.to_owned(), right.to_owned());
+    if let Some(option) = form.address_option() {
+        rows.extend(match option {
+            "bootstrap-server" => Some(row(
+                "--bootstrap-server <host:port,…>",
+                "The brokers to connect to (default: localhost:9092).",
+            )),
+            _ => flag_help(tool, option),
+        });
+        rows.push(row("--profile <name>", "A cluster of barnabas profiles (default: $BARNABAS_PROFILE)."));
+        rows.push(row(
+            "--command-config <file>",
+            "Properties of the client (default: $BARNABAS_COMMAND_CONFIG).",
+        ));
+    }
     let width = rows.iter().map(|(left, _)| left.chars().count()).max().unwrap_or(0);
     for (left, right) in rows {
         let _ = writeln!(out, "  {left:width$}  {right}");
@@ -99,15 +112,39 @@ fn form_help(form: &Form) -> String {
     out
 }
 
+fn names_verb(tool: &str, start: &str) -> bool {
+    let is_named = |form: &Form| form.tool == tool && start.ends_with(&format!(" --{}", form.verb));
+    start.starts_with("With ") && FORMS.iter().any(is_named)
+}
+
+fn sentence(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map(|first| first.to_ascii_uppercase()).into_iter().chain(letters).collect()
+}
+
 /// A flag and its description in the help of the tool.
 fn flag_help(tool: &str, flag: &str) -> Option<(String, String)> {
+    if (tool, flag) == ("consume", "json") {
+        return Some((
+            "--json".to_owned(),
+            "Prints each record as one line of JSON, for programs.".to_owned(),
+        ));
+    }
     if flag == "json" {
         return Some(("--json".to_owned(), "Prints one JSON value, for programs.".to_owned()));
     }
     match crate::arguments_of(tool)? {
         ToolArguments::Options(line) => {
             let option = line.options.iter().find(|option| option.name == flag)?;
-            Some((options::option_syntax(option), option.about.to_owned()))
+            // The verb has taken the place of the option that such a beginning names.
+            let about = option
+                .about
+                .split_once(": ")
+                .filter(|(start, _)| !is_kafka_tool(tool) && names_verb(tool, start));
+            Some((
+                options::option_syntax(option),
+                about.map_or(option.about.to_owned(), |(_, rest)| sentence(rest)),
+            ))
         }
         ToolArguments::Arguments(_) => None,
         ToolArguments::Subcommands(commands) => {
@@ -145,6 +182,7 @@ Cancels the reassignments in FILE that are still in progress.
 flags:
   --preserve-throttles              With --verify and --cancel: leaves the throttles as they are.
   --bootstrap-server <host:port,…>  The brokers to connect to (default: localhost:9092).
+  --profile <name>                  A cluster of barnabas profiles (default: $BARNABAS_PROFILE).
   --command-config <file>           Properties of the client (default: $BARNABAS_COMMAND_CONFIG).
 
 Short for: kafka-reassign-partitions --cancel --reassignment-json-file FILE

@@ -85,7 +85,7 @@ fn creatable_topic(parsed: &Parsed) -> Result<CreatableTopic, ToolExit> {
     })
 }
 
-fn config(text: &str) -> Result<CreatableTopicConfig, ToolExit> {
+pub fn config(text: &str) -> Result<CreatableTopicConfig, ToolExit> {
     let Some((name, value)) = text.split_once('=').filter(|(_, value)| !value.contains('=')) else {
         let text = "requirement failed: Invalid topic config: all configs to be added must be in the format \"key=val\".";
         return Err(ToolExit::error(text));

@@ -1,5 +1,6 @@
 //! kafka-topics: lists, describes, creates, changes and deletes topics.
 
+pub mod alter;
 mod change;
 mod create;
 mod describe;
@@ -7,6 +8,7 @@ mod options;
 
 use std::process::ExitCode;
 
+use protocol::ErrorCode;
 use protocol::messages::MetadataResponse;
 use types::Uuid;
 
@@ -80,6 +82,22 @@ pub fn existing(metadata: &MetadataResponse, parsed: &Parsed) -> Result<Vec<Stri
         }
         _ => Ok(names),
     }
+}
+
+/// The partitions in `wanted`, or all of the topic if there are none. Fails for any that does not exist.
+pub async fn chosen_partitions(admin: &Admin, topic: &str, wanted: &[i32]) -> Result<Vec<i32>, ToolExit> {
+    let mut all =
+        crate::consumer_groups::partitions_of(admin, topic).await.map_err(|error| match error.code() {
+            Some(ErrorCode::UnknownTopicOrPartition) => ToolExit::error(format!(
+                "The topic {topic} does not exist. To create it: barnabas topics create {topic}"
+            )),
+            _ => error.into(),
+        })?;
+    if let Some(missing) = wanted.iter().find(|partition| !all.contains(partition)) {
+        return Err(ToolExit::error(format!("The topic {topic} has no partition {missing}.")));
+    }
+    all.retain(|partition| wanted.is_empty() || wanted.contains(partition));
+    Ok(all)
 }
 
 /// The id in --topic-id.

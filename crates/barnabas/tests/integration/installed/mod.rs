@@ -7,6 +7,7 @@ mod http;
 mod mistakes;
 mod outage;
 mod queues;
+mod records;
 mod schemas;
 mod secrets;
 mod secured;

@@ -1,0 +1,184 @@
+//! `produce`, `consume`, `schemas`, `connectors` and `profiles`.
+
+use serde_json::{Value, json};
+
+use super::user::{Node, User, unused_ports, wait_until};
+
+const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
+    {"name": "id", "type": "string"},
+    {"name": "count", "type": ["null", "int"], "default": null},
+    {"name": "amount", "type": {"type": "bytes", "logicalType": "decimal", "precision": 9, "scale": 2}}
+]}"#;
+
+/// Starts a node, and saves its addresses as the profile `p`.
+fn node_with_profile(user: &User, flags: &str) -> (Node, Value) {
+    let node = user.launch(&format!("barnabas --temporary {flags} > addresses"), 1);
+    wait_until(|| user.read("addresses").ends_with('\n'));
+    let addresses: Value = user.read("addresses").parse().unwrap();
+    user.run(0, &format!("barnabas profiles set p --bootstrap-server {}", addresses["bootstrap_servers"]));
+    (node, addresses)
+}
+
+#[track_caller]
+fn run(user: &User, code: i32, line: &str, part: &str) -> String {
+    user.expect(code, &format!("export BARNABAS_PROFILE=p; {line}"), part)
+}
+
+#[test]
+fn records_keep_their_keys_headers_and_bytes() {
+    let user = User::new();
+    let (node, _) = node_with_profile(&user, "");
+    run(&user, 1, "barnabas produce t --value a", "does not exist");
+    run(&user, 0, "barnabas topics create t", "");
+    run(
+        &user,
+        0,
+        r"printf 'k:a:b\r\n\nl:\xff' | barnabas produce t --key-separator : --header h=1",
+        "2 records",
+    );
+    run(&user, 0, "barnabas produce --key k --tombstone t", "Wrote 1 record to t.");
+    assert_eq!(run(&user, 0, "barnabas consume t --max 1 --keys --headers", ""), "h=1\tk\ta:b\n");
+    let lines = run(&user, 0, "barnabas consume t --offset 1 --json", "");
+    let lines: Vec<Value> = lines.lines().map(|line| line.parse().unwrap()).collect();
+    assert_eq!(
+        [&lines[0]["value_base64"], &lines[1]["value"], &lines[1]["offset"]],
+        [&json!("/w=="), &Value::Null, &json!(2)]
+    );
+    run(&user, 1, "barnabas consume t > /dev/full", "");
+    run(&user, 0, "barnabas topics alter t --config cleanup.policy=compact retention.ms=3d", "Changed");
+    run(&user, 0, "barnabas topics describe t", "retention.ms=259200000");
+    run(&user, 1, "barnabas produce t --value keyless", "Wrote 0 records to t. 1 failed.");
+    run(&user, 0, "barnabas topics alter t --delete-config retention.ms --partitions 2", "");
+    assert!(!run(&user, 0, "barnabas topics describe t", "PartitionCount: 2").contains("retention.ms"));
+    node.stop();
+}
+
+#[test]
+fn consume_selects_by_count_and_time_and_follows() {
+    let user = User::new();
+    let (node, _) = node_with_profile(&user, "");
+    run(&user, 0, "barnabas topics create t --partitions 3", "");
+    for (partition, values) in [(0, "1 2"), (1, "3"), (0, "4"), (1, "5")] {
+        run(&user, 0, &format!("printf '%s\\n' {values} | barnabas produce t --partition {partition}"), "");
+    }
+    let third: Value = run(&user, 0, "barnabas consume t --partition 1 --max 1 --json", "").parse().unwrap();
+    for (flags, expected) in [
+        ("--last 3".to_owned(), "3 4 5 "),
+        ("--last 9 --partition 0".to_owned(), "1 2 4 "),
+        (format!("--since {} | sort", third["timestamp"]), "3 4 5 "),
+        (format!("--until {} --since 1h", third["timestamp"]), "1 2 "),
+        ("--since 2999-01-01".to_owned(), ""),
+    ] {
+        assert_eq!(
+            run(&user, 0, &format!("barnabas consume t {flags}"), "").replace('\n', " "),
+            expected,
+            "{flags}"
+        );
+    }
+    let _follower = user.launch("barnabas consume t --last 1 --follow --profile p", 2);
+    wait_until(|| user.read("2.out") == "5\n");
+    run(&user, 0, "barnabas produce t --partition 2 --value 6", "");
+    wait_until(|| user.read("2.out") == "5\n6\n");
+
+    // The markers of transactions have offsets too.
+    run(&user, 0, "barnabas topics create u", "");
+    let load = "--num-records 3 --payload-monotonic --throughput 20 --transactional-id x --transaction-duration-ms 1";
+    let servers = "$(barnabas profiles show p | cut -d= -f2)";
+    run(&user, 0, &format!("barnabas producer-perf-test --topic u {load} --bootstrap-server {servers}"), "");
+    wait_until(|| run(&user, 0, "barnabas consume u --last 2", "") == "1\n2\n");
+    node.stop();
+}
+
+#[test]
+fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
+    let user = User::new();
+    let (node, addresses) = node_with_profile(&user, "--schema-registry");
+    std::fs::write(user.path("order.avsc"), ORDER).unwrap();
+    std::fs::write(user.path("other.avsc"), ORDER.replace("\"string\"", "\"long\"")).unwrap();
+    let schemas = |code, line: &str, part| {
+        run(
+            &user,
+            code,
+            &format!("barnabas schemas {line} --schema-registry-url {}", addresses["schema_registry"]),
+            part,
+        )
+    };
+    schemas(0, "register t-value --file order.avsc", "version 1 of t-value");
+    schemas(0, "check t-value --file order.avsc", "is compatible");
+    schemas(1, "check t-value --file other.avsc", "is not compatible");
+    schemas(0, "list", "t-value  1        1   AVRO");
+    schemas(0, "show t-value", "logicalType");
+
+    run(&user, 0, "barnabas topics create t", "");
+    std::fs::write(user.path("bad.csv"), "id,count,amount\na,1,1\nb,x,1\n").unwrap();
+    run(&user, 1, "barnabas produce t --file bad.csv", "bad.csv: line 3: column count: 'x' is not a number");
+    std::fs::write(user.path("a.csv"), b"id;count;amount\r\n\xb2\xe8;;12.50\r\n").unwrap();
+    run(&user, 1, "barnabas produce t --file a.csv", "--encoding");
+    run(
+        &user,
+        0,
+        "barnabas produce t --file a.csv --encoding gbk --key-field id",
+        "with version 1 of t-value",
+    );
+    std::fs::write(user.path("b.json"), "\u{feff}[\n {\"id\": \"007\", \"count\": 2, \"amount\": 0.1}\n]")
+        .unwrap();
+    run(&user, 0, "barnabas produce t --file b.json --key-field id", "1 record");
+    let expected = "茶\t{\"id\":\"茶\",\"count\":null,\"amount\":\"12.50\"}\n007\t{\"id\":\"007\",\"count\":2,\"amount\":\"0.10\"}\n";
+    assert_eq!(run(&user, 0, "barnabas consume t --keys", ""), expected);
+    run(&user, 0, "barnabas consume t --raw --max 1 | od -An -tx1", " 04 04 e2 0a");
+    run(&user, 0, r"printf '\0\0\0\0\77a' | barnabas produce t --raw", "");
+    run(&user, 1, "barnabas consume t --last 1", "Offset 2 of partition 0 names an unknown schema");
+    schemas(0, "delete t-value", "Deleted");
+    assert_eq!(schemas(0, "list --json", ""), "[]\n");
+    node.stop();
+}
+
+#[test]
+fn a_connector_is_created_changed_and_deleted() {
+    let user = User::new();
+    let (node, addresses) = node_with_profile(&user, "--connect");
+    run(&user, 0, &format!("barnabas profiles set p --connect-url {}", addresses["connect"]), "");
+    run(&user, 0, "echo tea > in; printf 'connector.class=FileStreamSource\\nfile=in\\n' > f", "");
+    run(&user, 0, "barnabas topics create a b", "");
+    wait_until(|| run(&user, 0, "barnabas connectors list; true", "").starts_with("NAME"));
+    run(&user, 0, "barnabas connectors plugins", "FileStreamSource");
+    run(&user, 1, "barnabas connectors create c --config connector.class=None", "Connect answers");
+    run(
+        &user,
+        0,
+        "barnabas connectors create c --file f --config topic=a value.converter=StringConverter",
+        "Created",
+    );
+    assert_eq!(run(&user, 0, "barnabas consume a --follow --max 1", ""), "tea\n");
+    run(&user, 0, "barnabas connectors update c --config topic=b", "Changed");
+    run(&user, 0, "barnabas connectors pause c", "");
+    wait_until(|| run(&user, 0, "barnabas connectors list", "").contains("PAUSED"));
+    run(&user, 0, "barnabas connectors describe c", "  topic=b\n");
+    run(&user, 1, "barnabas connectors delete none c", "Deleted connector c.");
+    node.stop();
+}
+
+#[test]
+fn a_profile_logs_in_and_keeps_its_password_private() {
+    let user = User::new();
+    user.run(0, &format!("barnabas secure --host localhost --port {} --folder c", unused_ports()));
+    let _node = user.launch("barnabas server c/node-1.properties", 1);
+    wait_until(|| user.read("1.out").contains("is ready"));
+    user.run(0, "barnabas profiles set admin --from-file c/admin.properties");
+    let password = r#"echo 'canary "\' |"#;
+    user.run(0, &format!("{password} barnabas users add alice --profile admin"));
+    user.run(
+        0,
+        &format!(
+            "{password} barnabas profiles set alice --from-file c/admin.properties --user alice --share-login"
+        ),
+    );
+    wait_until(|| {
+        user.run(0, "barnabas topics create t --profile=alice; true").contains("uthorization failed")
+    });
+    assert!(!user.expect(0, "barnabas profiles show alice", "sasl.jaas.config=[hidden]").contains("canary"));
+    user.expect(0, "stat -c %a .config/barnabas/profiles/alice.properties", "600");
+    assert_eq!(user.run(0, "barnabas completion -- barnabas topics list --profile ''"), "admin\nalice\n");
+    user.run(0, "barnabas profiles delete alice");
+    user.expect(1, "barnabas topics list --profile alice", "There is no profile 'alice'");
+}

@@ -1,0 +1,238 @@
+//! `barnabas connectors`: the connectors of any worker with Kafka Connect's REST API.
+
+use std::process::ExitCode;
+use std::time::Duration;
+
+use barnabas_schema_client::escape;
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
+use client::Properties;
+use http_client::http::Request;
+use http_client::{Client, Options};
+use serde_json::{Value, json};
+
+use crate::options::{CommandLine, Parsed, flag, text};
+use crate::output::{say, table};
+use crate::services::{self, CONNECT_URL};
+use crate::{ToolExit, connecting};
+
+const DEFAULT_URL: &str = "http://localhost:8083";
+/// A change waits for a rebalance. The workers give up after 90 s.
+const TIMEOUT: Duration = Duration::from_secs(100);
+const RESPONSE_BYTES_MAX: u64 = 64 << 20;
+
+/// The verbs that are one request about a connector: its method, the end of its path, and what has happened.
+const CHANGES: [(&str, &str, &str, &str); 5] = [
+    ("pause", "PUT", "/pause", "Pausing"),
+    ("resume", "PUT", "/resume", "Resuming"),
+    ("stop", "PUT", "/stop", "Stopping"),
+    ("restart", "POST", "/restart?includeTasks=true", "Restarting"),
+    ("delete", "DELETE", "", "Deleted"),
+];
+
+pub const COMMAND_LINE: CommandLine = CommandLine {
+    name: "connectors",
+    about: "Manages the connectors of Kafka Connect.",
+    options: &[
+        flag("list", "Lists the connectors."),
+        flag("plugins", "Lists the classes of connectors."),
+        flag("describe", "Shows a connector."),
+        flag("create", "Creates a connector."),
+        flag("update", "Changes a connector."),
+        flag("pause", "Pauses a connector."),
+        flag("resume", "Resumes a connector."),
+        flag("stop", "Stops a connector."),
+        flag("restart", "Restarts a connector."),
+        flag("delete", "Deletes a connector."),
+        text("connector", "name", "The connector."),
+        text("file", "file", "With --create: the config, as properties or JSON."),
+        text("config", "key=value", "With --create or --update: a key of the config. Can be repeated."),
+        text("delete-config", "key", "With --update: removes a key. Can be repeated."),
+        flag("json", "Prints JSON."),
+        text("connect-url", "url", "The worker (default: that of the profile, or localhost:8083)."),
+        text("command-config", "file", "Properties of the client."),
+    ],
+    examples: &[
+        "list",
+        "create orders-to-s3 --file sink.json",
+        "create lines --config connector.class=FileStreamSource file=/tmp/in.txt topic=lines",
+        "update lines --config topic=other",
+        "describe lines",
+        "restart lines",
+    ],
+};
+
+pub fn main(arguments: Vec<String>) -> ExitCode {
+    crate::options::main(&COMMAND_LINE, arguments, run)
+}
+
+/// The names of the connectors, for completion.
+pub fn names(arguments: &[String]) -> Result<Value, ToolExit> {
+    Worker::new(&Parsed::parse(COMMAND_LINE.options, arguments)?)?.call("GET", "/connectors", None)
+}
+
+fn run(parsed: &Parsed) -> Result<(), ToolExit> {
+    let worker = Worker::new(parsed)?;
+    let as_json = parsed.has("json");
+    if parsed.has("list") {
+        return list(&worker, as_json);
+    }
+    if parsed.has("plugins") {
+        let plugins = worker.call("GET", "/connector-plugins", None)?;
+        table(&["class", "type", "version"], plugins.as_array().cloned().unwrap_or_default(), as_json);
+        return Ok(());
+    }
+    let name = parsed.required("connector")?;
+    let path = format!("/connectors/{}", escape(name));
+    if let Some((_, method, end, done)) = CHANGES.iter().find(|(verb, ..)| parsed.has(verb)) {
+        worker.call(method, &format!("{path}{end}"), None)?;
+        say!("{done} connector {name}.");
+    } else if parsed.has("create") {
+        worker.call("POST", "/connectors", Some(&creation(parsed, name)?))?;
+        say!("Created connector {name}. To see whether it runs: barnabas connectors describe {name}");
+    } else if parsed.has("update") {
+        let mut patch = json!(configs(parsed)?);
+        for key in parsed.values("delete-config") {
+            patch[key] = Value::Null;
+        }
+        if patch == json!({}) {
+            return Err(ToolExit::error("Name a change: --config or --delete-config."));
+        }
+        worker.call("PATCH", &format!("{path}/config"), Some(&patch))?;
+        say!("Changed connector {name}.");
+    } else {
+        let mut status = worker.call("GET", &format!("{path}/status"), None)?;
+        status["config"] = worker.call("GET", &path, None)?["config"].take();
+        match as_json {
+            true => say!("{status:#}"),
+            false => describe(&status),
+        }
+    }
+    Ok(())
+}
+
+fn list(worker: &Worker, as_json: bool) -> Result<(), ToolExit> {
+    let all = worker.call("GET", "/connectors?expand=status", None)?;
+    let mut rows = Vec::new();
+    for (name, connector) in all.as_object().into_iter().flatten() {
+        let status = &connector["status"];
+        let tasks = status["tasks"].as_array().map_or(&[][..], Vec::as_slice);
+        rows.push(json!({
+            "name": name,
+            "type": status["type"],
+            "state": status["connector"]["state"],
+            "tasks": tasks.len(),
+            "failed_tasks": tasks.iter().filter(|task| task["state"] == "FAILED").count(),
+        }));
+    }
+    rows.sort_by_key(|row| row["name"].to_string());
+    table(&["name", "type", "state", "tasks", "failed_tasks"], rows, as_json);
+    Ok(())
+}
+
+fn describe(status: &Value) {
+    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+    let tasks = status["tasks"].as_array().into_iter().flatten();
+    let tasks = tasks.map(|task| (format!("Task {}", task["id"]), task));
+    for (title, part) in [("Connector".to_owned(), &status["connector"])].into_iter().chain(tasks) {
+        say!("{title}: {} on {}", text(&part["state"]), text(&part["worker_id"]));
+        for line in text(&part["trace"]).lines() {
+            say!("  {line}");
+        }
+    }
+    say!("Config:");
+    for (key, value) in status["config"].as_object().into_iter().flatten() {
+        say!("  {key}={}", text(value));
+    }
+}
+
+fn configs(parsed: &Parsed) -> Result<Properties, ToolExit> {
+    connecting::key_values(&parsed.values("config"), false)
+        .map_err(|stop| ToolExit::Error(stop.into_message()))
+}
+
+/// The body of `POST /connectors`. The name on the command line replaces the file's.
+fn creation(parsed: &Parsed, name: &str) -> Result<Value, ToolExit> {
+    let mut body = parsed.value("file")?.map_or_else(|| Ok(json!({})), read_file)?;
+    if !body["config"].is_object() {
+        body = json!({ "config": body });
+    }
+    for (key, value) in configs(parsed)? {
+        body["config"][key] = value.into();
+    }
+    body["name"] = name.into();
+    body["config"]["name"] = name.into();
+    Ok(body)
+}
+
+/// Reads properties, a JSON object of them, or the body of `POST /connectors`.
+fn read_file(path: &str) -> Result<Value, ToolExit> {
+    let failed = |reason: &dyn std::fmt::Display| ToolExit::error(format!("{path}: {reason}"));
+    let bytes = std::fs::read(path).map_err(|error| failed(&error))?;
+    if !text::decode(&bytes).is_ok_and(|text| text::trim(&text).starts_with(['{', '['])) {
+        return Ok(json!(connecting::parse_properties(path, &bytes).map_err(|error| failed(&error))?));
+    }
+    let json = text::json::parse(&bytes).map_err(|fault| failed(&fault))?;
+    if json.is_object() { Ok(json) } else { Err(failed(&"the file must hold one JSON object")) }
+}
+
+/// Redirects are not followed, so a login reaches only the configured URL.
+struct Worker {
+    client: Client,
+    url: String,
+    authorization: Option<String>,
+}
+
+impl Worker {
+    fn new(parsed: &Parsed) -> Result<Worker, ToolExit> {
+        let properties = services::properties(parsed, "connect-url", CONNECT_URL, DEFAULT_URL)?;
+        let own = properties.iter().filter_map(|(key, value)| Some((key.strip_prefix("connect.")?, value)));
+        let own: Properties = own.map(|(key, value)| (key.to_owned(), value.trim().to_owned())).collect();
+        // Each worker passes requests on to the right one.
+        let url = own["url"].split(',').next().unwrap_or_default().trim().trim_end_matches('/').to_owned();
+        if !url.starts_with("http://") && !url.starts_with("https://") || url.contains('@') {
+            return Err(ToolExit::error(format!(
+                "{CONNECT_URL} must be a URL such as {DEFAULT_URL}. A login goes into connect.basic.auth.user.info."
+            )));
+        }
+        let trust = url.starts_with("https:").then(|| tls::ClientTls::load(&own)).transpose();
+        let trust = trust.map_err(|error| ToolExit::error(format!("connect.ssl.*: {error}")))?;
+        let login = own.get("basic.auth.user.info");
+        Ok(Worker {
+            client: Client::new(Options { tls: trust.map(|trust| trust.config), ..Options::default() }),
+            url,
+            authorization: login.map(|login| format!("Basic {}", BASE64_STANDARD.encode(login))),
+        })
+    }
+
+    fn call(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value, ToolExit> {
+        let url = &self.url;
+        let mut request = Request::builder().method(method).uri(format!("{url}{path}"));
+        request = request.header("content-type", "application/json");
+        if let Some(authorization) = &self.authorization {
+            request = request.header("authorization", authorization);
+        }
+        let unreachable = |error: http_client::Error| {
+            ToolExit::error(format!(
+                "Connect at {url} does not answer: {error}. A node runs it with --connect."
+            ))
+        };
+        let body = body.map(Value::to_string);
+        let response =
+            self.client.send(request, body.as_deref().map(str::as_bytes), TIMEOUT).map_err(unreachable)?;
+        let status = response.status();
+        let bytes = response.into_body().read(RESPONSE_BYTES_MAX).map_err(unreachable)?;
+        match serde_json::from_slice::<Value>(&bytes) {
+            _ if status.is_success() && bytes.is_empty() => Ok(json!({})),
+            Ok(answer)
+                if status.is_success() && (answer.is_object() || !path.starts_with("/connectors/")) =>
+            {
+                Ok(answer)
+            }
+            Ok(ref answer) if let Some(message) = answer["message"].as_str() => {
+                Err(ToolExit::error(format!("Connect answers {status}: {message}")))
+            }
+            _ => Err(ToolExit::error(format!("{url} answers {status}, and not as Kafka Connect does."))),
+        }
+    }
+}

@@ -1,0 +1,145 @@
+//! `barnabas consume`: prints the records of a topic, decoded with their schemas. It joins no group and commits nothing.
+
+mod printer;
+mod reader;
+
+use std::process::ExitCode;
+
+use client::{EARLIEST, LATEST};
+use jiff::Timestamp;
+use jiff::civil::DateTime;
+use jiff::tz::TimeZone;
+
+use crate::interrupted::interrupted;
+use crate::options::{CommandLine, Parsed, flag, integer, long, text};
+use crate::{ToolExit, connecting, dates, services, topics, units};
+use printer::Printer;
+use reader::{Ranges, Reader};
+
+pub const COMMAND_LINE: CommandLine = CommandLine {
+    name: "consume",
+    about: "Prints records.",
+    options: &[
+        text("topic", "name", "The topic."),
+        flag("follow", "Waits for new records until Ctrl-C."),
+        long("last", "count", "Only the newest records. With --follow, 0 prints only new ones."),
+        long("max", "count", "Stops after this many records."),
+        text("since", "time", "From this time: 2026-01-31T09:30, 2026-01-31, or 15m for 15 minutes ago."),
+        text("until", "time", "Stops each partition at its first record from this time on."),
+        integer("partition", "number", "Only this partition. Can be repeated."),
+        long("offset", "number", "From this offset."),
+        flag("keys", "Prints the key and a tab before each value."),
+        flag("headers", "Prints the headers and a tab before each record."),
+        flag("raw", "Prints the bytes as they are, without their schemas."),
+        flag("json", "Prints JSON."),
+        services::REGISTRY_OPTION,
+        text("bootstrap-server", "host:port,…", "The brokers to connect to."),
+        text("command-config", "file", "Properties of the client."),
+    ],
+    examples: &[
+        "orders",
+        "orders --last 10 --follow --keys",
+        "orders --since 2h --until 1h --json",
+        "orders --partition 0 --offset 42 --max 1",
+    ],
+};
+
+pub fn main(arguments: Vec<String>) -> ExitCode {
+    crate::options::main(&COMMAND_LINE, arguments, run)
+}
+
+fn run(parsed: &Parsed) -> Result<(), ToolExit> {
+    for names in [["follow", "until"], ["offset", "since"], ["raw", "schema-registry-url"]] {
+        parsed.at_most_one(&names)?;
+    }
+    let topic = parsed.required("topic")?;
+    let number = |text: &str| text.parse().map_err(|_| crate::options::cannot_parse("partition", text));
+    let wanted: Vec<i32> = parsed.values("partition").into_iter().map(number).collect::<Result<_, _>>()?;
+    let time = |option| parsed.value(option)?.map(|text| time(text, &TimeZone::system())).transpose();
+    let since = time("since")?;
+    let until = time("until")?;
+    if since.zip(until).is_some_and(|(since, until)| since > until) {
+        return Err(ToolExit::error("--since is later than --until."));
+    }
+    let offset = parsed.number::<u64>("offset")?.map(|offset| i64::try_from(offset).unwrap_or(i64::MAX));
+    let last = parsed.number::<usize>("last")?;
+    let max = parsed.number::<u64>("max")?;
+    let properties = connecting::record_client_properties(parsed)?;
+    connecting::block_on(async {
+        let admin = crate::admin::connect_to(connecting::admin_cluster(&properties)?, "metadata").await?;
+        let partitions = topics::chosen_partitions(&admin, topic, &wanted).await?;
+        let mut printer = Printer::new(parsed, services::registry_of_cluster(parsed, &admin).await, max)?;
+        let mut reader = Reader::new(admin, properties, topic, since);
+        let starts = reader.offsets(&partitions, since.unwrap_or(EARLIEST)).await?;
+        let ends = reader.offsets(&partitions, until.unwrap_or(LATEST)).await?;
+        let range = |(start, end): (i64, i64)| start.max(offset.unwrap_or(0))..end;
+        let ranges = partitions.into_iter().zip(starts.into_iter().zip(ends).map(range)).collect();
+        let outcome = tokio::select! {
+            outcome = print(&mut reader, ranges, last, parsed.has("follow"), &mut printer) => outcome,
+            stop = interrupted() => Err(stop),
+        };
+        printer.flush().and(outcome)
+    })
+}
+
+async fn print(
+    reader: &mut Reader,
+    mut ranges: Ranges,
+    last: Option<usize>,
+    follows: bool,
+    printer: &mut Printer,
+) -> Result<(), ToolExit> {
+    if let Some(count) = last {
+        if !printer.print(reader.newest(&ranges, count).await?)? {
+            return Ok(());
+        }
+        for range in ranges.values_mut() {
+            range.start = range.start.max(range.end);
+        }
+    }
+    if follows {
+        for range in ranges.values_mut() {
+            range.end = i64::MAX;
+        }
+    }
+    reader.read(ranges, |records| printer.print(records)).await
+}
+
+/// Milliseconds since 1970. A time without an offset is in `zone`, and a duration means so long ago.
+fn time(text: &str, zone: &TimeZone) -> Result<i64, ToolExit> {
+    let local = || text.parse::<DateTime>().ok().and_then(|time| zone.to_timestamp(time).ok());
+    let absolute = text.parse::<Timestamp>().ok().or_else(local).map(Timestamp::as_millisecond);
+    let ago = || units::duration_ms(text.trim_start_matches('-').trim_end_matches("ago")).ok();
+    // A record's own timestamp, as --json prints it. A shorter number would be seconds, or a year.
+    let as_number = || text.parse::<i64>().ok().filter(|_| text.len() == 13);
+    let found = as_number().or(absolute).or_else(|| Some(dates::now_ms().saturating_sub(ago()?)));
+    // Negative times mean something else in the protocol.
+    found.map(|ms| ms.max(0)).ok_or_else(|| {
+        ToolExit::error(format!("'{text}' is not a time such as 2026-01-31T09:30, 2026-01-31T09:30Z or 15m."))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn times_are_local_unless_they_have_an_offset() {
+        let zone = TimeZone::fixed(jiff::tz::offset(1));
+        for (text, expected) in [
+            ("1970-01-02T01:00Z", Some(90_000_000)),
+            ("1970-01-02 01:00:00+02:00", Some(82_800_000)),
+            ("1970-01-02T01:00", Some(86_400_000)),
+            ("1970-01-02", Some(82_800_000)),
+            ("1969-01-01", Some(0)),
+            ("1700000000000", Some(1_700_000_000_000)),
+            ("1700000000", None),
+            ("01/02/2026", None),
+        ] {
+            assert_eq!(time(text, &zone).ok(), expected, "{text}");
+        }
+        let before = dates::now_ms();
+        let found = time("2h ago", &zone).unwrap() + 7_200_000;
+        assert!((before..=dates::now_ms()).contains(&found));
+    }
+}

@@ -1,0 +1,159 @@
+//! Reads ranges of offsets from the partitions of a topic.
+
+use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use client::{Consumer, ConsumerOptions, ConsumerRecord, LATEST, Properties, TopicPartition};
+
+use crate::admin::Admin;
+use crate::{ToolExit, connecting};
+
+const POLL_TIMEOUT: Duration = Duration::from_millis(100);
+/// A read that has an end fails if it makes no progress for this long.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The offsets to read, by partition. A range that ends at `i64::MAX` is followed.
+pub type Ranges = BTreeMap<i32, Range<i64>>;
+
+pub struct Reader {
+    admin: Admin,
+    properties: Properties,
+    topic: Arc<str>,
+    /// Producers set timestamps, so an older record can follow the first one from this time.
+    since: Option<i64>,
+}
+
+impl Reader {
+    pub fn new(admin: Admin, mut properties: Properties, topic: &str, since: Option<i64>) -> Reader {
+        // A profile's group belongs to an application, whose offsets must not move.
+        properties.retain(|key, _| !key.starts_with("group.") && key != "enable.auto.commit");
+        properties.insert("auto.offset.reset".to_owned(), "earliest".to_owned());
+        properties.entry("isolation.level".to_owned()).or_insert_with(|| "read_committed".to_owned());
+        Reader { admin, properties, topic: topic.into(), since }
+    }
+
+    fn partition(&self, partition: i32) -> TopicPartition {
+        TopicPartition { topic: Arc::clone(&self.topic), partition }
+    }
+
+    /// The first offset of each partition from this time on, or else its end.
+    pub async fn offsets(&self, partitions: &[i32], timestamp: i64) -> Result<Vec<i64>, ToolExit> {
+        // The ends come first. A record that arrives between the two requests is then found by its time.
+        let ends = self.list_offsets(partitions, LATEST).await?;
+        if timestamp == LATEST {
+            return Ok(ends);
+        }
+        let found = self.list_offsets(partitions, timestamp).await?;
+        Ok(found.into_iter().zip(ends).map(|(offset, end)| if offset < 0 { end } else { offset }).collect())
+    }
+
+    async fn list_offsets(&self, partitions: &[i32], timestamp: i64) -> Result<Vec<i64>, ToolExit> {
+        let wanted: Vec<_> = partitions.iter().map(|number| (self.partition(*number), timestamp)).collect();
+        let found = self.admin.offsets(&wanted).await?;
+        let offset = |(partition, _): &(TopicPartition, i64)| match found.get(partition) {
+            Some(Ok(offset)) => Ok(*offset),
+            Some(Err(error)) => Err(ToolExit::error(format!("Partition {}: {error}", partition.partition))),
+            None => Err(ToolExit::error(format!("Partition {} has no offsets.", partition.partition))),
+        };
+        wanted.iter().map(offset).collect()
+    }
+
+    /// Passes the records of the ranges to `take`, until it returns false.
+    pub async fn read(
+        &mut self,
+        mut ranges: Ranges,
+        mut take: impl FnMut(Vec<ConsumerRecord>) -> Result<bool, ToolExit>,
+    ) -> Result<(), ToolExit> {
+        ranges.retain(|_, range| !range.is_empty());
+        let options = ConsumerOptions::from_properties(&self.properties)?;
+        let mut consumer = Consumer::with_options(connecting::logging_cluster(&self.properties)?, options);
+        consumer.assign(ranges.keys().map(|number| self.partition(*number)));
+        for (number, range) in &ranges {
+            consumer.seek(&self.partition(*number), range.start);
+        }
+        let mut progress_at = Instant::now();
+        while !ranges.is_empty() {
+            let mut records = consumer.poll(POLL_TIMEOUT).await?;
+            let has_progress = !records.is_empty();
+            records.retain(|record| {
+                ranges.get(&record.partition).is_some_and(|range| range.contains(&record.offset))
+                    && self.since.is_none_or(|since| record.timestamp >= since)
+            });
+            if !take(records)? {
+                break;
+            }
+            if has_progress {
+                progress_at = Instant::now();
+            }
+            ranges.retain(|number, range| {
+                let partition = self.partition(*number);
+                // An open transaction keeps a reader of committed records from reaching the end.
+                let is_done = consumer.position(&partition).is_some_and(|position| position >= range.end)
+                    || range.end != i64::MAX && consumer.lag(&partition).is_some_and(|lag| lag <= 0);
+                if is_done {
+                    consumer.pause(&partition, true);
+                }
+                !is_done
+            });
+            if progress_at.elapsed() > STALL_TIMEOUT
+                && let Some((number, _)) = ranges.iter().find(|(_, range)| range.end != i64::MAX)
+            {
+                return Err(ToolExit::error(format!("Partition {number} cannot be read to its end.")));
+            }
+        }
+        Ok(())
+    }
+
+    /// The newest records of all ranges together, the oldest first.
+    pub async fn newest(&mut self, ranges: &Ranges, count: usize) -> Result<Vec<ConsumerRecord>, ToolExit> {
+        let mut tails: BTreeMap<i32, VecDeque<ConsumerRecord>> = BTreeMap::new();
+        let mut unread = ranges.clone();
+        // Compaction and transactions leave offsets without records, so the window grows until it has enough.
+        let mut window = i64::try_from(count).unwrap_or(i64::MAX);
+        while count > 0 && !unread.is_empty() {
+            let mut windows = Ranges::new();
+            for (number, range) in &mut unread {
+                let start = range.end.saturating_sub(window).max(range.start);
+                windows.insert(*number, start..range.end);
+                range.end = start;
+            }
+            let mut earlier: BTreeMap<i32, VecDeque<ConsumerRecord>> = BTreeMap::new();
+            let keep = |records: Vec<ConsumerRecord>| {
+                for record in records {
+                    let kept = earlier.entry(record.partition).or_default();
+                    kept.push_back(record);
+                    kept.drain(..kept.len().saturating_sub(count));
+                }
+                Ok(true)
+            };
+            self.read(windows, keep).await?;
+            for (number, mut records) in earlier {
+                records.extend(tails.remove(&number).unwrap_or_default());
+                tails.insert(number, records);
+            }
+            unread.retain(|number, range| {
+                !range.is_empty() && tails.get(number).map_or(0, VecDeque::len) < count
+            });
+            window = window.saturating_mul(8);
+        }
+        Ok(merge(tails, count))
+    }
+}
+
+/// Takes records from the ends by their timestamps. Each partition keeps its order, whatever they are.
+fn merge(mut tails: BTreeMap<i32, VecDeque<ConsumerRecord>>, count: usize) -> Vec<ConsumerRecord> {
+    let rank =
+        |tail: &VecDeque<ConsumerRecord>| tail.back().map(|record| (record.timestamp, record.partition));
+    let mut ends: BinaryHeap<(i64, i32)> = tails.values().filter_map(rank).collect();
+    let mut merged = Vec::new();
+    while merged.len() < count
+        && let Some(tail) = ends.pop().and_then(|(_, partition)| tails.get_mut(&partition))
+    {
+        merged.extend(tail.pop_back());
+        ends.extend(rank(tail));
+    }
+    merged.reverse();
+    merged
+}

@@ -1,0 +1,166 @@
+//! All short forms.
+
+use super::{Form, form};
+
+pub const FORMS: &[Form] = &[
+    form("topics", "list", "topics", &["--list"]).about("Lists the topics.", &["exclude-internal", "json"]),
+    form("topics", "create", "topics", &["--create", "--topic", "{}"])
+        .for_name("TOPIC...")
+        .about("Creates topics.", &["partitions", "replication-factor", "config", "if-not-exists"]),
+    form("topics", "describe", "topics", &["--describe", "--topic", "{}"]).for_name("[TOPIC]...").about(
+        "Describes topics and their partitions. Without a name: all topics.",
+        &["under-replicated-partitions", "unavailable-partitions", "json"],
+    ),
+    form("topics", "delete", "topics", &["--delete", "--topic", "{}"])
+        .for_name("TOPIC...")
+        .about("Deletes topics.", &["if-exists"]),
+    form("topics", "alter", "topics-alter", &["--alter", "--topic", "{}"]).for_name("TOPIC...").about(
+        "Changes the configs of topics, or adds partitions.",
+        &["config", "delete-config", "partitions", "replica-assignment", "if-exists"],
+    ),
+    form("produce", "", "produce", &["--topic", "{}"]).for_name("TOPIC").about(
+        "Writes records: one for each line, JSON value or row of CSV. If the topic has a schema, they are encoded with it.",
+        &["value", "file", "format", "delimiter", "encoding", "key", "key-field", "key-separator", "tombstone", "header",
+          "partition", "subject", "message", "raw", "json", "schema-registry-url"],
+    ),
+    form("consume", "", "consume", &["--topic", "{}"]).for_name("TOPIC").about(
+        "Prints the records of a topic up to its end, decoded with their schemas. It joins no group.",
+        &["follow", "last", "max", "since", "until", "partition", "offset", "keys", "headers", "raw", "json", "schema-registry-url"],
+    ),
+    form("groups", "list", "groups", &["--list"])
+        .about("Lists the groups.", &["group-type", "consumer", "json"]),
+    form("groups", "describe", "consumer-groups", &["--describe", "--all-partitions", "--group", "{}"])
+        .for_name("[GROUP]...")
+        .about(
+            "Shows the offsets and the lag of a group. Without a name: all groups.",
+            &["members", "state", "verbose", "json"],
+        ),
+    form("groups", "delete", "consumer-groups", &["--delete", "--group", "{}"])
+        .for_name("GROUP...")
+        .about("Deletes groups with their offsets.", &[]),
+    form("groups", "reset", "consumer-groups", &["--reset-offsets", "--all-partitions", "--group", "{}"])
+        .for_name("GROUP")
+        .about(
+            "Resets the offsets of a group. The group must have no members.",
+            &["topic", "all-topics", "to-earliest", "to-latest", "to-offset", "dry-run", "execute"],
+        ),
+    form("dead-letters", "list", "dead-letters", &["--list", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Lists the records that share groups have given up, and says which ones retention has deleted.",
+        &["group", "open", "newest", "limit", "after", "json"],
+    ),
+    form("dead-letters", "show", "dead-letters", &["--show", "--topic", "{}"])
+        .for_name("[TOPIC]")
+        .about("Shows a dead letter with its original record.", &["letter", "group", "json"]),
+    form("dead-letters", "resend", "dead-letters", &["--resend", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Writes the originals to their topics again. Skips the letters that were resent before.",
+        &["letter", "all", "group", "to-topic", "dry-run", "json"],
+    ),
+    form("leaders", "elect", "leader-election", &["--election-type", "preferred", "--all-topic-partitions"])
+        .about("Elects the preferred leader of every partition.", &[]),
+    form("quorum", "describe", "metadata-quorum", &["describe", "--status"])
+        .about("Shows the leader and the voters of the metadata quorum.", &["json"]),
+    form("quorum", "replicas", "metadata-quorum", &["describe", "--replication"]).about(
+        "Shows the log end offset and the lag of each replica of the metadata log.",
+        &["human-readable", "json"],
+    ),
+    form("reassignments", "list", "reassign-partitions", &["--list"])
+        .about("Lists the reassignments that are in progress.", &["json"]),
+    form(
+        "reassignments",
+        "generate",
+        "reassign-partitions",
+        &["--generate", "--topics-to-move-json-file", "{}"],
+    )
+    .for_name("FILE")
+    .about(
+        "Proposes new replicas for the topics in FILE. Changes nothing.",
+        &["broker-list", "disable-rack-aware"],
+    ),
+    form("reassignments", "execute", "reassign-partitions", &["--execute", "--reassignment-json-file", "{}"])
+        .for_name("FILE")
+        .about("Starts the reassignment that FILE describes.", &["throttle", "additional"]),
+    form("reassignments", "verify", "reassign-partitions", &["--verify", "--reassignment-json-file", "{}"])
+        .for_name("FILE")
+        .about(
+            "Shows the progress of a reassignment. Removes the throttles once it is complete.",
+            &["preserve-throttles"],
+        ),
+    form("reassignments", "cancel", "reassign-partitions", &["--cancel", "--reassignment-json-file", "{}"])
+        .for_name("FILE")
+        .about("Cancels the reassignments in FILE that are still in progress.", &["preserve-throttles"]),
+    form("users", "list", "scram-users", &["--list"])
+        .about("Lists the users who log in with SCRAM.", &["json"]),
+    form("users", "add", "scram-users", &["--add", "--user", "{}"]).for_name("USER").about(
+        "Adds a user, or changes the password. Asks for the password, or reads it from standard input.",
+        &["mechanism", "iterations"],
+    ),
+    form("users", "remove", "scram-users", &["--remove", "--user", "{}"])
+        .for_name("USER...")
+        .about("Removes users. Their ACLs remain.", &["mechanism"]),
+    form("acls", "list", "acls", &["--list", "--principal", "{}"]).for_name("[USER]").about(
+        "Lists the ACLs of a user. Without a name: all ACLs.",
+        &["topic", "group", "cluster", "transactional-id", "resource-pattern-type", "json"],
+    ),
+    form("acls", "allow", "acls", &["--add", "--allow-principal", "{}"]).for_name("USER").about(
+        "Allows a user operations on resources.",
+        &[
+            "producer",
+            "consumer",
+            "operation",
+            "topic",
+            "group",
+            "cluster",
+            "transactional-id",
+            "resource-pattern-type",
+            "allow-host",
+        ],
+    ),
+    form("acls", "deny", "acls", &["--add", "--deny-principal", "{}"]).for_name("USER").about(
+        "Denies a user operations on resources, even if other ACLs allow them.",
+        &["operation", "topic", "group", "cluster", "transactional-id", "resource-pattern-type", "deny-host"],
+    ),
+    form("acls", "remove", "acls-remove", &["--remove", "--principal", "{}"]).for_name("USER").about(
+        "Removes all ACLs of a user, or those that the flags select. Shows them and asks first.",
+        &[
+            "producer",
+            "consumer",
+            "operation",
+            "topic",
+            "group",
+            "cluster",
+            "transactional-id",
+            "resource-pattern-type",
+            "force",
+        ],
+    ),
+    form("schemas", "list", "schemas", &["--list"]).about("Lists the subjects with their latest versions.", &["json"]),
+    form("schemas", "show", "schemas", &["--show", "--subject", "{}"]).for_name("SUBJECT")
+        .about("Prints the latest schema of a subject.", &["schema-version", "json"]),
+    form("schemas", "register", "schemas", &["--register", "--subject", "{}"]).for_name("SUBJECT")
+        .about("Adds a schema to a subject, such as TOPIC-value.", &["file", "format", "reference", "json"]),
+    form("schemas", "check", "schemas", &["--check", "--subject", "{}"]).for_name("SUBJECT")
+        .about("Fails if the subject would refuse a schema. Changes nothing.", &["file", "format", "reference", "json"]),
+    form("schemas", "delete", "schemas", &["--delete", "--subject", "{}"]).for_name("SUBJECT...")
+        .about("Deletes subjects. Records with their schemas stay readable.", &["schema-version"]),
+    form("connectors", "list", "connectors", &["--list"]).about("Lists the connectors with their states.", &["json"]),
+    form("connectors", "plugins", "connectors", &["--plugins"]).about("Lists the classes of connectors.", &["json"]),
+    form("connectors", "describe", "connectors", &["--describe", "--connector", "{}"]).for_name("NAME")
+        .about("Shows the state, the errors and the config of a connector.", &["json"]),
+    form("connectors", "create", "connectors", &["--create", "--connector", "{}"]).for_name("NAME")
+        .about("Creates a connector.", &["file", "config"]),
+    form("connectors", "update", "connectors", &["--update", "--connector", "{}"]).for_name("NAME...")
+        .about("Changes some keys of a config.", &["config", "delete-config"]),
+    form("connectors", "pause", "connectors", &["--pause", "--connector", "{}"]).for_name("NAME...").about("Pauses connectors.", &[]),
+    form("connectors", "resume", "connectors", &["--resume", "--connector", "{}"]).for_name("NAME...").about("Lets paused or stopped connectors run.", &[]),
+    form("connectors", "stop", "connectors", &["--stop", "--connector", "{}"]).for_name("NAME...").about("Stops connectors and ends their tasks.", &[]),
+    form("connectors", "restart", "connectors", &["--restart", "--connector", "{}"]).for_name("NAME...").about("Restarts connectors with their tasks.", &[]),
+    form("connectors", "delete", "connectors", &["--delete", "--connector", "{}"]).for_name("NAME...").about("Deletes connectors. Their offsets remain.", &[]),
+    form("profiles", "list", "profiles", &["--list"]).about("Lists the profiles.", &["json"]),
+    form("profiles", "show", "profiles", &["--show", "--name", "{}"]).for_name("NAME")
+        .about("Shows a profile without its secrets.", &["json"]),
+    form("profiles", "set", "profiles", &["--set", "--name", "{}"]).for_name("NAME").about(
+        "Saves the addresses and the login of a cluster under a name, or changes them.",
+        &["bootstrap-server", "schema-registry-url", "connect-url", "user", "mechanism", "share-login", "from-file", "config"],
+    ),
+    form("profiles", "delete", "profiles", &["--delete", "--name", "{}"]).for_name("NAME...").about("Deletes profiles.", &[]),
+];
