@@ -6,7 +6,7 @@ use settings::value::split_list;
 
 use super::keys::{TASKS_MAX, aliases};
 use super::{Unchecked, connector_type, masking, topic_creation};
-use crate::pipeline::{self, CONVERTER_KEYS, converter_kind};
+use crate::pipeline::{CONVERTER_KEYS, converter_kind};
 use crate::{ConnectorType, ExactlyOnce, clients};
 
 const TASK_CONFIGS_BYTES_MAX: usize = 64 << 20;
