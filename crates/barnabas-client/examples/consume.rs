@@ -34,7 +34,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
             missing = missing.saturating_sub(1);
         }
     }
-    // `close` commits the offsets, so the next run continues after these records.
-    consumer.close().await;
+    // `try_close` commits the offsets, so the next run continues after these records.
+    consumer.try_close().await?;
     Ok(())
 }

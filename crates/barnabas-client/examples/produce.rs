@@ -23,6 +23,6 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         let written = delivery.wait().await?;
         println!("written to partition {} at offset {}", written.partition, written.offset);
     }
-    producer.close().await;
+    producer.try_close().await?;
     Ok(())
 }

@@ -116,7 +116,7 @@ fn unknown(name: &str) -> Option<String> {
     }
     if names().any(|known| known == name) {
         return Some(format!(
-            "The configuration '{name}' has no effect: it belongs to another kind of client."
+            "The configuration '{name}' has no effect on this client: it belongs to another kind of client."
         ));
     }
     let hint = closest_name(name).map_or_else(String::new, |meant| format!(" Did you mean '{meant}'?"));

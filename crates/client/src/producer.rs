@@ -306,15 +306,21 @@ impl Inner {
     }
 
     async fn find_topic(&self, name: &str, deadline: Instant) -> Result<Arc<TopicMetadata>, Error> {
+        // Kafka's text alone suggests a missing topic, also if no broker answers.
+        let mut cause = String::new();
         let search = async {
             for tries in 0.. {
                 let error = match self.cluster.refresh_or_create(&[name]).await {
                     Ok(answer) => {
+                        cause.clear();
                         let topic = answer.topics.iter().find(|topic| topic.name.as_deref() == Some(name));
                         let code = topic.map_or(ErrorCode::UnknownTopicOrPartition.code(), |t| t.error_code);
                         Error::check(code, None).err().map(|error| error.naming_topic(name))
                     }
-                    Err(error) => Some(error),
+                    Err(error) => {
+                        cause = format!(" The last error: {error}");
+                        Some(error)
+                    }
                 };
                 match (error, self.cluster.known_topic(name)) {
                     (Some(error), _) if !error.is_retriable() => return Err(error),
@@ -324,10 +330,11 @@ impl Inner {
             }
             unreachable!("the loop ends by returning")
         };
-        let waited = || {
-            format!("Topic {name} not present in metadata after {} ms.", self.config.max_block.as_millis())
-        };
-        timeout_at(deadline, search).await.unwrap_or_else(|_| Err(Error::TimedOut(waited())))
+        let outcome = timeout_at(deadline, search).await;
+        outcome.unwrap_or_else(|_| {
+            let ms = self.config.max_block.as_millis();
+            Err(Error::TimedOut(format!("Topic {name} not present in metadata after {ms} ms.{cause}")))
+        })
     }
 
     async fn find_partition(

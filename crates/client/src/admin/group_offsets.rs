@@ -81,8 +81,19 @@ impl Admin {
         let request = &commit_request(group, offsets)?;
         let commit = |connection: Connection| async move {
             let response = connection.call_at_most(request, VERSION_BY_NAME_MAX).await?;
-            let mut rows = response.topics.iter().flat_map(|topic| &topic.partitions);
-            rows.try_for_each(|row| Error::check(row.error_code, None))
+            for topic in &response.topics {
+                for row in &topic.partitions {
+                    if row.error_code == ErrorCode::UnknownTopicOrPartition.code() {
+                        let partition = format!("{}-{}", topic.name.as_str(), row.partition_index);
+                        let text = format!(
+                            "{partition} does not exist. The offsets of existing partitions are set."
+                        );
+                        return Err(Error::Broker(ErrorCode::UnknownTopicOrPartition, Some(text)));
+                    }
+                    Error::check(row.error_code, None)?;
+                }
+            }
+            Ok(())
         };
         match self.at_coordinator(group, commit).await {
             Err(Error::Broker(code @ ErrorCode::UnknownMemberId, _)) => {

@@ -88,6 +88,18 @@ fn records_in_flight_are_written_once() {
 }
 
 #[tokio::test]
+async fn a_send_without_a_broker_names_the_address() {
+    let address = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let properties = [("bootstrap.servers", address.as_str()), ("max.block.ms", "2000")];
+    let properties =
+        crate::Properties::from(properties.map(|(key, value)| (key.to_owned(), value.to_owned())));
+    let config = ProducerConfig::from_properties(&properties).unwrap();
+    let producer = Producer::new(Cluster::from_properties(&properties).unwrap(), config);
+    let error = producer.send(ProducerRecord::to("orders")).await.unwrap_err();
+    assert!(error.to_string().contains(&address), "{error}");
+}
+
+#[tokio::test]
 async fn closed_producer_refuses_records() {
     let broker = TestBroker::start();
     let producer = Producer::new(broker.cluster(), long_linger());
