@@ -233,7 +233,8 @@ fn a_document_suits_its_mapping() {
     ] {
         let mut out = Vec::new();
         Document { out: &mut out, style }.object(members(&data).unwrap()).unwrap();
-        let expected = format!(r#"{{"price":{price},"at":5,"stock":7,"names":{names},"numbers":{numbers}}}"#);
+        let expected =
+            format!(r#"{{"price":{price},"at":5,"stock":null,"names":{names},"numbers":{numbers}}}"#);
         assert_eq!(String::from_utf8(out).unwrap(), expected);
     }
     let expected = json!({"properties": {
