@@ -27,7 +27,7 @@ pub enum Series<'a> {
     Topic(&'a str),
     /// The average and the largest lag.
     Group(&'a str),
-    /// Records a second in the partitions that a broker leads, and the bytes of its replicas.
+    /// Records per second in the partitions that a broker leads, and the bytes of its replicas.
     BrokerTraffic(i32),
     /// The used share of its fullest disk.
     BrokerDisk(i32),

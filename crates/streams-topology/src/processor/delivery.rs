@@ -127,7 +127,7 @@ impl TaskContext {
         result
     }
 
-    /// Stops the task for an error that skipping a record would not mend.
+    /// Stops the task for an error that skipping a record would not fix.
     #[doc(hidden)]
     pub fn stop_task(&mut self, error: BoxError) -> Error {
         self.fail(Stage::Processing, error)
