@@ -177,6 +177,8 @@ pub struct Settings {
     pub authorizer: Option<Arc<Authorizer>>,
     /// Whether `replica.selector.class` names Kafka's selector that prefers replicas in the consumer's rack.
     pub replica_selector_rack_aware: bool,
+    /// What the keys of this cluster's objects begin with. `None` if the node has no tiered storage.
+    pub remote_key_prefix: Option<Arc<str>>,
     pub producer_id_expiration_ms: i32,
     pub producer_id_expiration_check_interval_ms: i32,
     pub unstable_api_versions_enable: bool,
@@ -258,6 +260,7 @@ impl Default for Settings {
             is_audited: false,
             authorizer: None,
             replica_selector_rack_aware: false,
+            remote_key_prefix: None,
             producer_id_expiration_ms: 86_400_000,
             producer_id_expiration_check_interval_ms: 600_000,
             unstable_api_versions_enable: false,

@@ -13,6 +13,7 @@ use metadata::controller::Planning;
 use metadata::image::Acls;
 use platform::{File, FileSlice};
 use storage::Cleaning;
+use tiering::store::{StoreCall, StoreReply};
 
 use crate::audit::AuditEntry;
 use crate::authentication::SaslUpdate;
@@ -173,6 +174,8 @@ pub enum Event {
     Cleaned(Box<Cleaning>),
     /// An `Effect::Plan` is done.
     Planned(Box<Planning>),
+    /// The answer to an `Effect::Store`.
+    Stored(Box<StoreReply>),
     /// The answer to an `Effect::CheckSchema`.
     SchemaChecked(Box<(SchemaQuestion, SchemaAnswer)>),
     /// Tells a shard which of the node's services have failed recently: the name of each, and the reason.
@@ -284,6 +287,8 @@ pub enum Effect {
     WriteBack(FileSlice),
     /// Call `Planning::run` on a worker that does no flushes. `Event::Planned` follows.
     Plan(Box<Planning>),
+    /// Call the object store, on another thread. Exactly one `Event::Stored` follows, unless the node stops.
+    Store(Box<StoreCall>),
     /// Ask the schema registry, on another thread. Exactly one `Event::SchemaChecked` follows, unless the node stops.
     CheckSchema(Box<SchemaQuestion>),
     /// Send `Event::Tick` at this monotonic time. This replaces the time of an earlier `WakeAt`.

@@ -47,7 +47,7 @@ impl World {
             Effect::WriteFile { token, directory, path, content } => {
                 self.schedule_disk_job(machine, actor, Job::Write { token, directory, path, content });
             }
-            Effect::Uncache(_) | Effect::WriteBack(_) => {}
+            Effect::Uncache(_) | Effect::WriteBack(_) | Effect::Store(_) => {}
             Effect::Plan(mut planning) => {
                 planning.run();
                 // The cluster may change while a plan is made.

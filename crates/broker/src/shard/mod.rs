@@ -157,7 +157,7 @@ impl Shard {
             Event::Sasl(update) => self.requests.authenticator.update(update),
             Event::ReadMetrics => self.on_read_metrics(&mut turn),
             // These events are for the quorum only.
-            Event::Leave | Event::ShardDelay { .. } | Event::Planned(_) => {}
+            Event::Leave | Event::ShardDelay { .. } | Event::Planned(_) | Event::Stored(_) => {}
             Event::Shutdown => self.on_shutdown(&mut turn),
         }
         self.pump(&mut turn);

@@ -76,6 +76,7 @@ impl<A: Actor> Reactor<A> {
                     self.notify(Notice::Fatal(format!("cannot start a thread for the balancer: {error}")));
                 }
             }
+            Effect::Store(_) => self.notify(Notice::Fatal("this node has no object store".to_owned())),
             Effect::CheckSchema(question) => self.notify(Notice::CheckSchema(self.id, question)),
             Effect::WakeAt { monotonic_us } => self.wake_at_us = Some(monotonic_us),
             Effect::Metrics(metrics) => {

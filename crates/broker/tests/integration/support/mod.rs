@@ -488,7 +488,7 @@ impl Node {
                 Effect::Authenticated { .. } | Effect::FetchKeys { .. } | Effect::Audit(_) => {}
                 Effect::Permissions(_) | Effect::WarnAboutClient { .. } => {}
                 Effect::Dial { .. } | Effect::Request { .. } | Effect::Plan(_) => {}
-                Effect::Uncache(_) | Effect::WriteBack(_) => {}
+                Effect::Uncache(_) | Effect::WriteBack(_) | Effect::Store(_) => {}
             }
         }
     }

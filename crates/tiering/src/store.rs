@@ -1,0 +1,46 @@
+//! What a shard asks of the object store. The server and the simulator carry it out.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use protocol::RecordsPart;
+
+/// A request with its deadline. Exactly one `StoreReply` with the same id follows, unless the node stops.
+#[derive(Debug)]
+pub struct StoreCall {
+    pub id: u64,
+    /// The call fails with `StoreError::Timeout` after this long, retries included.
+    pub timeout_ms: i64,
+    pub request: StoreRequest,
+}
+
+/// Keys are complete: they begin with the cluster's prefix.
+#[derive(Debug)]
+pub enum StoreRequest {
+    /// Writes the concatenated parts as one object. Success means that it is durable. After an error the object may
+    /// exist, or still appear later, but never in part.
+    Put { key: String, parts: Vec<RecordsPart> },
+    /// Reads a range of an object, or all of it. With `is_compressed`, the range consists of whole zstd frames, and the
+    /// reply has their content (see `layout::decompress`).
+    Get { key: String, range: Option<Range<u64>>, is_compressed: bool },
+    /// Deletes objects. One that does not exist counts as deleted.
+    Delete { keys: Vec<String> },
+}
+
+#[derive(Debug)]
+pub struct StoreReply {
+    pub id: u64,
+    /// The bytes of a `Get`. Other requests have none.
+    pub result: Result<Bytes, StoreError>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum StoreError {
+    #[error("the object does not exist")]
+    NotFound,
+    #[error("the object store did not respond in time")]
+    Timeout,
+    /// The text is for the operator. It has the cause and, if one is known, the remedy, and never a secret.
+    #[error("{0}")]
+    Failed(String),
+}
