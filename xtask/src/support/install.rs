@@ -291,6 +291,29 @@ pub fn mdbook() -> Result<PathBuf> {
     Ok(program)
 }
 
+/// Returns the path of MinIO. `compat/connectors` uses the same directory, lock and stamp, so it is installed once.
+pub fn minio() -> Result<PathBuf> {
+    const VERSION: &str = "2025.01.20.14.49.07";
+    let systems = cache()?.join("systems");
+    let name = format!("minio-server-{VERSION}");
+    let directory = systems.join(&name);
+    let stamp = systems.join(format!("{name}.installed"));
+    fs::create_dir_all(&systems)?;
+    let lock = File::create(systems.join(format!("{name}.lock")))?;
+    lock.lock()?;
+    if !stamp.exists() {
+        println!("==> installing MinIO");
+        if directory.exists() {
+            fs::remove_dir_all(&directory)?;
+        }
+        let create = ["create", "-y", "-c", "conda-forge", &format!("minio-server={VERSION}"), "-p"];
+        quietly(package_manager("micromamba").args(create).arg(&directory))
+            .context("MinIO comes from conda-forge, which needs `micromamba` on the PATH")?;
+        fs::write(stamp, "")?;
+    }
+    Ok(directory.join("bin/minio"))
+}
+
 /// Returns the path of Mermaid's bundle for browsers. It includes its dependencies, so npm need not install those.
 pub fn mermaid() -> Result<PathBuf> {
     const VERSION: &str = "11.6.0";

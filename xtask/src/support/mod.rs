@@ -9,6 +9,8 @@ pub mod probe;
 pub mod process;
 pub mod program;
 pub mod quorum_nodes;
+#[allow(dead_code)]
+pub mod s3;
 pub mod shell;
 pub mod subject;
 pub mod topic;
