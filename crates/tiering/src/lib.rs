@@ -3,10 +3,17 @@
 
 #![warn(clippy::disallowed_methods, clippy::disallowed_types)]
 
+mod error;
+#[cfg(test)]
+mod format_tests;
+pub mod layout;
+mod record;
 mod segment;
 mod statistics;
 pub mod store;
 
+pub use error::FormatError;
+pub use record::metadata_partition;
 pub use segment::{Change, MetadataRecord, RemoteSegment, SegmentState};
 pub use statistics::{Counters, Gauges, TopicStatistics};
 
