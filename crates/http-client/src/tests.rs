@@ -188,7 +188,7 @@ mod streaming {
     use hyper::body::Bytes;
 
     use super::*;
-    use crate::streaming::{Pool, send};
+    use crate::streaming::{Pool, PoolOptions, send};
 
     #[tokio::test]
     async fn a_response_is_returned_before_its_body_has_ended() {
@@ -209,6 +209,30 @@ mod streaming {
         for _ in 0..2 {
             let sending = pool.send("127.0.0.1", mock.port, Request::new(Bytes::new()));
             assert_eq!(tokio::time::timeout(TIMEOUT, sending).await.unwrap().unwrap().into_body(), "hello");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_pool_tunnels_through_its_proxy() {
+        let server = Mock::start(&[]);
+        let proxy = Mock::start(&["HTTP/1.1 200 OK\r\n\r\n", HELLO]);
+        let options =
+            PoolOptions { proxy: Proxy::new("127.0.0.1", proxy.port, "", ""), ..PoolOptions::default() };
+        let pool = Pool::with_options(None, 5, options);
+        let response = pool.send("127.0.0.1", server.port, Request::new(Bytes::new())).await;
+        assert_eq!(response.unwrap().into_body(), "hello");
+        assert_eq!(proxy.request_lines()[0], format!("CONNECT 127.0.0.1:{} HTTP/1.1", server.port));
+        assert!(server.request_lines().is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_pool_gives_up_a_stalled_exchange() {
+        for response in ["", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhe"] {
+            let mock = Mock::start(&[response]);
+            let options = PoolOptions { stall_timeout: Duration::from_millis(50), ..PoolOptions::default() };
+            let pool = Pool::with_options(None, 5, options);
+            let outcome = pool.send("127.0.0.1", mock.port, Request::new(Bytes::new())).await;
+            assert!(matches!(outcome, Err(Error::Timeout { .. })));
         }
     }
 

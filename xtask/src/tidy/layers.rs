@@ -26,7 +26,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
     ("share-partition", &["platform", "protocol", "backoff"]),
     ("quota", &["protocol"]),
     ("tiering", &["types", "platform", "records", "protocol"]),
-    ("object-stores", &["http-client"]),
+    ("object-stores", &["tls", "http-client"]),
     ("telemetry", &["types", "platform", "records", "protocol", "patterns"]),
     (
         "actor",

@@ -4,7 +4,7 @@ use ureq::ProxyProtocol;
 
 /// A proxy through which all requests of a client are tunnelled.
 #[derive(Clone)]
-pub struct Proxy(pub(super) ureq::Proxy);
+pub struct Proxy(pub(crate) ureq::Proxy);
 
 impl Proxy {
     /// `host` may begin with `http://` or `https://`. An empty `user` means no login. `None` if the address is invalid.

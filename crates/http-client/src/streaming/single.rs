@@ -34,7 +34,7 @@ where
     request.headers_mut().insert(HOST, HeaderValue::from_str(authority.as_str()).map_err(connect_error)?);
 
     let socket = timeout(CONNECT_TIMEOUT, connect(host, port)).await.map_err(connect_error)??;
-    let mut sender = if has_tls {
+    let (mut sender, _) = if has_tls {
         let config = tls::ClientTls::load(ssl).map_err(connect_error)?.config;
         let stream =
             timeout(CONNECT_TIMEOUT, start_tls(socket, host, config)).await.map_err(connect_error)??;

@@ -1,0 +1,92 @@
+//! A bucket of S3, Google Cloud Storage or Azure, through the crate `object_store`.
+
+mod build;
+mod explain;
+mod transport;
+mod upload;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::StreamExt;
+use futures_util::stream::{self, BoxStream};
+use object_store::multipart::MultipartStore;
+use object_store::path::Path;
+use object_store::{GetOptions, ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
+
+use crate::location::Bucket;
+use crate::store::Tag;
+use crate::{Error, Location, Object, Result};
+pub use transport::with_failure_record;
+
+trait Client: ObjectStore + MultipartStore {}
+
+impl<T: ObjectStore + MultipartStore> Client for T {}
+
+pub struct Cloud {
+    client: Arc<dyn Client>,
+    location: Location,
+    bucket: Bucket,
+    buffers: upload::Buffers,
+}
+
+impl Cloud {
+    pub fn open(location: &Location, bucket: &Bucket) -> Result<Cloud> {
+        let client = build::client(location, bucket)?;
+        Ok(Cloud {
+            client,
+            location: location.clone(),
+            bucket: bucket.clone(),
+            buffers: upload::Buffers::new(),
+        })
+    }
+
+    pub async fn put_if(&self, path: &Path, bytes: Bytes, expected: Option<&Tag>) -> Result<Tag> {
+        let mode = match expected {
+            None => PutMode::Create,
+            Some(Tag::Cloud(version)) => PutMode::Update(version.clone()),
+            Some(Tag::Content(_)) => return Err(Error::Conflict),
+        };
+        match self.client.put_opts(path, bytes.into(), mode.into()).await {
+            Ok(result) => Ok(Tag::Cloud(result.into())),
+            Err(error) => match self.explain("write", path, &error) {
+                Error::NotFound => Err(Error::Conflict),
+                other => Err(other),
+            },
+        }
+    }
+
+    pub async fn get(&self, path: &Path, range: Option<Range<u64>>) -> Result<(Bytes, Tag)> {
+        let failed = |error| self.explain("read", path, &error);
+        let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
+        let result = self.client.get_opts(path, options).await.map_err(failed)?;
+        let version =
+            UpdateVersion { e_tag: result.meta.e_tag.clone(), version: result.meta.version.clone() };
+        Ok((result.bytes().await.map_err(failed)?, Tag::Cloud(version)))
+    }
+
+    pub async fn copy(&self, from: &Path, to: &Path) -> Result<()> {
+        self.client.copy(from, to).await.map_err(|error| self.explain("copy", from, &error))
+    }
+
+    pub async fn delete(&self, paths: Vec<Path>) -> Result<()> {
+        let mut outcomes = self.client.delete_stream(stream::iter(paths).map(Ok).boxed());
+        while let Some(outcome) = outcomes.next().await {
+            match outcome.map_err(|error| self.explain("delete", "objects", &error)) {
+                Ok(_) | Err(Error::NotFound) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    pub fn list(self: Arc<Cloud>, parent: Option<&Path>) -> BoxStream<'static, Result<Object>> {
+        let entries = self.client.list(parent);
+        let objects = entries.map(move |entry| {
+            let entry = entry.map_err(|error| self.explain("list", "objects", &error))?;
+            Ok(Object { key: entry.location.into(), size: entry.size, modified: entry.last_modified.into() })
+        });
+        objects.boxed()
+    }
+}

@@ -1,0 +1,34 @@
+//! Why a call has failed. A text has the cause and, if one is known, the remedy. It never has a secret.
+
+pub type Result<T> = std::result::Result<T, Error>;
+
+/// After any error of a write, the object may exist or still appear, but never in part.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// The bucket or the directory exists, but the object does not.
+    #[error("the object does not exist")]
+    NotFound,
+    /// The condition of a write does not hold. The call's own earlier attempt, whose response was lost, can be the
+    /// cause: read the object to find out.
+    #[error("another writer has created or changed the object")]
+    Conflict,
+    /// The deadline has passed.
+    #[error("{0}")]
+    Timeout(String),
+    /// A setting, a credential or a permission is wrong. Only the operator can help.
+    #[error("{0}")]
+    Refused(String),
+    /// The same call may succeed later.
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// Returns `Error::Refused` with a formatted text.
+macro_rules! refuse {
+    ($($text:tt)*) => {
+        return Err($crate::Error::Refused(format!($($text)*)))
+    };
+}
+
+pub(crate) use refuse;
