@@ -15,6 +15,7 @@ mod static_config;
 mod static_rules;
 pub mod synonyms;
 mod tables;
+pub(crate) mod tiered_topic;
 pub mod topic;
 mod topic_config;
 mod topic_policy;

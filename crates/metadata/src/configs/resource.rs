@@ -117,10 +117,7 @@ mod tests {
                 // Kafka's message gets advice that only applies here.
                 Err(Refusal::InvalidConfig(message)) => (
                     "config",
-                    message.replace(
-                        " Barnabas does not support tiered storage: remove remote.storage.enable.",
-                        "",
-                    ),
+                    message.replace(" Set barnabas.remote.url on every broker and controller.", ""),
                 ),
             };
             let kind = match fields[3] {

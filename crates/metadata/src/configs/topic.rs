@@ -2,6 +2,9 @@
 
 const NAME_LENGTH_MAX: usize = 249;
 
+/// The topic that lists the remote segments of tiered topics. As in Kafka, clients see it as an ordinary topic.
+pub const REMOTE_LOG_METADATA: &str = "__remote_log_metadata";
+
 /// Checks the name of a topic. The error messages are Kafka's.
 pub fn validate_name(name: &str) -> Result<(), String> {
     let legal = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
@@ -28,6 +31,11 @@ pub fn validate_name(name: &str) -> Result<(), String> {
 /// Whether the cluster uses this topic for its own data.
 pub fn is_internal(name: &str) -> bool {
     matches!(name, "__consumer_offsets" | "__transaction_state" | "__share_group_state")
+}
+
+/// Whether `remote.storage.enable` applies to this topic. The cluster's own topics always stay on local disks.
+pub fn can_be_tiered(name: &str) -> bool {
+    !is_internal(name) && name != REMOTE_LOG_METADATA
 }
 
 #[cfg(test)]

@@ -33,7 +33,7 @@ pub fn validate(properties: &Properties, remote_storage: bool) -> Result<(), Con
     }
     if !remote_storage && number("remote.storage.enable") == Some(Value::Boolean(true)) {
         let message = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with \
-                       remote log storage. Barnabas does not support tiered storage: remove remote.storage.enable.";
+                       remote log storage. Set barnabas.remote.url on every broker and controller.";
         return Err(ConfigError::about("remote.storage.enable", message));
     }
     Ok(())

@@ -46,7 +46,6 @@ const BROKER: &[(&str, &[&str])] = &[
         NO_TIERED_STORAGE,
         &[
             "follower.fetch.last.tiered.offset.enable",
-            "log.local.retention.*",
             "remote.fetch.max.wait.ms",
             "remote.list.offsets.request.timeout.ms",
             "remote.log.index.*",
@@ -100,10 +99,7 @@ const BROKER: &[(&str, &[&str])] = &[
     ),
 ];
 
-const TOPIC: &[(&str, &[&str])] = &[
-    (NO_TIERED_STORAGE, &["local.retention.*", "remote.*"]),
-    ("files are not preallocated", &["preallocate"]),
-];
+const TOPIC: &[(&str, &[&str])] = &[("files are not preallocated", &["preallocate"])];
 
 /// Name prefixes of the settings that Kafka passes to its plugins. These settings have no entry in the config tables.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];

@@ -226,7 +226,11 @@ impl Controller {
         }
         resource::validate(scope, &resource.name, &merged, &self.config.file)?;
         self.check_existence(scope, resource)?;
+        if scope == Scope::Broker {
+            self.check_tiered_defaults(resource, &merged)?;
+        }
         if scope == Scope::Topic {
+            self.check_tiered_configs(&resource.name, &merged)?;
             self.check_config_policy(&resource.name, &merged, |name| changed.contains(name))?;
         }
         batch.records.extend(records);

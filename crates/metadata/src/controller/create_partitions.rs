@@ -74,6 +74,7 @@ impl Controller {
             let message = "Excessively large number of partitions per request.";
             return Err(ApiError::new(ErrorCode::PolicyViolation, message));
         }
+        self.check_tiered_partition_count(&topic.name)?;
         self.check_partition_policy(&topic.name, current_count + added)?;
         let replication_factor = topic.partitions.values().next().map_or(1, |first| first.replicas.len());
         let placed = match &request.assignments {

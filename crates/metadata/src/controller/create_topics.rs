@@ -92,9 +92,12 @@ impl Controller {
             self.check_manual_assignments(topic)?
         };
         self.check_new_topic_policy(&topic.name, &placed, &configs)?;
-        // The coordinators' internal topics are created on behalf of all clients, so they do not count against any
+        // These topics are created on behalf of all clients, so they do not count against any
         // client's `controller_mutation_rate`.
-        if !matches!(topic.name.as_str(), "__consumer_offsets" | "__transaction_state") {
+        if !matches!(
+            topic.name.as_str(),
+            "__consumer_offsets" | "__transaction_state" | topic::REMOTE_LOG_METADATA
+        ) {
             context.mutations.admit(placed.len())?;
         }
         let topic_id = context.random.uuid();
@@ -154,6 +157,7 @@ impl Controller {
             super::alter_configs::check_length(value)?;
         }
         resource::validate(Scope::Topic, &topic.name, &configs, &self.config.file)?;
+        self.check_tiered_configs(&topic.name, &configs)?;
         Ok(configs)
     }
 

@@ -128,10 +128,12 @@ impl Controller {
             return refuse(one.name.clone(), ErrorCode::InvalidRequest, message);
         }
         match topic {
-            Some(topic) => match mutations.admit(topic.partitions.len()) {
-                Ok(()) => Ok((topic.id, topic.name.clone())),
-                Err(error) => Err(failed(name, topic.id, &error)),
-            },
+            Some(topic) => {
+                let refused = |error| failed(name.clone(), topic.id, &error);
+                self.check_tiered_deletion(&topic.name).map_err(refused)?;
+                mutations.admit(topic.partitions.len()).map_err(refused)?;
+                Ok((topic.id, topic.name.clone()))
+            }
             None => {
                 let by_name = one.name.is_some();
                 let code =

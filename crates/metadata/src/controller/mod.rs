@@ -36,6 +36,7 @@ mod recovery_rule;
 mod registration;
 mod scram;
 mod sessions;
+mod tiered_storage;
 mod tokens;
 mod topic_policy;
 mod unregister;

@@ -4,12 +4,13 @@
 use protocol::ErrorCode;
 
 use super::{ApiError, Controller};
-use crate::configs::topic::is_internal;
+use crate::configs::topic::{REMOTE_LOG_METADATA, is_internal};
 use crate::configs::{Properties, Scope, TopicPolicy, lookup};
 
 impl Controller {
     fn topic_policy(&self, topic: &str) -> Option<&TopicPolicy> {
-        (!is_internal(topic)).then_some(&self.config.file.topic_policy)
+        let is_exempt = is_internal(topic) || topic == REMOTE_LOG_METADATA;
+        (!is_exempt).then_some(&self.config.file.topic_policy)
     }
 
     /// Checks a new topic. `replicas` contains the replicas of each partition.

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use protocol::Str;
 use protocol::records::metadata::{DelegationTokenRecord, UserScramCredentialRecord};
 
-use crate::configs::{ConfigLayers, Properties};
+use crate::configs::{ConfigLayers, Properties, tiered_topic, topic};
 use crate::features::{ELIGIBLE_LEADER_REPLICAS_VERSION, METADATA_VERSION, MetadataVersion};
 
 pub use acls::{Acl, Acls, PatternAcls};
@@ -113,6 +113,17 @@ impl MetadataImage {
     pub fn properties(&self, resource: &ConfigResource) -> &Properties {
         static EMPTY: Properties = Properties::new();
         self.configs.get(resource).map_or(&EMPTY, |properties| properties.as_ref())
+    }
+
+    /// The names of the topics that have `remote.storage.enable=true`, in order.
+    pub fn tiered_topics(&self) -> impl Iterator<Item = &Str> {
+        let is_tiered = |resource: &ConfigResource, properties: &Properties| {
+            resource.resource_type == ConfigResource::TOPIC
+                && tiered_topic::is_enabled(properties)
+                && topic::can_be_tiered(&resource.name)
+        };
+        let configs = self.configs.iter();
+        configs.filter(move |(resource, properties)| is_tiered(resource, properties)).map(|(it, _)| &it.name)
     }
 
     pub fn balancer_state(&self) -> balancer::state::State<'_> {

@@ -12,5 +12,6 @@ mod kafka_log;
 mod manual;
 mod random;
 mod recovery;
+mod tiered_storage;
 mod tokens;
 mod topic_policy;

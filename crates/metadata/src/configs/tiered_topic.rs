@@ -1,0 +1,100 @@
+//! The rules for the configs of a tiered topic (KIP-405, KIP-950), with Kafka's messages and in Kafka's order. They
+//! apply to the effective values, so a broker's default counts like the topic's own value.
+
+use super::entry::Properties;
+use super::error::ConfigError;
+use super::topic_config::TopicConfig;
+
+pub(crate) const ENABLE: &str = "remote.storage.enable";
+
+/// The value of `local.retention.*` that stands for the value of `retention.*`.
+const AS_TOTAL: i64 = -2;
+
+/// Whether a topic's own configs turn tiering on. No broker config gives a default for it.
+pub(crate) fn is_enabled(properties: &Properties) -> bool {
+    properties.get(ENABLE).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+}
+
+/// Validates the configs that a topic has after a change.
+pub(crate) fn validate(config: &TopicConfig, was_enabled: bool) -> Result<(), ConfigError> {
+    if !config.remote_storage_enable {
+        if was_enabled && !config.remote_log_delete_on_disable {
+            let message = "It is invalid to disable remote storage without deleting remote data. If you want to keep \
+                           the remote data and turn to read only, please set \
+                           `remote.storage.enable=true,remote.log.copy.disable=true`. If you want to disable remote \
+                           storage and delete all remote data, please set \
+                           `remote.storage.enable=false,remote.log.delete.on.disable=true`.";
+            return Err(ConfigError::about(ENABLE, message));
+        }
+        return Ok(());
+    }
+    if config.cleanup_policy.compact {
+        let message = "Remote log storage only supports topics with cleanup.policy=delete or cleanup.policy being an \
+                       empty list.";
+        return Err(ConfigError::about("cleanup.policy", message));
+    }
+    let limits = [
+        Limit { name: "retention.bytes", total: config.retention_bytes, local: config.local_retention_bytes },
+        Limit { name: "retention.ms", total: config.retention_ms, local: config.local_retention_ms },
+    ];
+    limits.iter().try_for_each(Limit::check_within_total)?;
+    if config.remote_log_copy_disable {
+        limits.iter().try_for_each(Limit::check_same_as_total)?;
+    }
+    Ok(())
+}
+
+/// A limit of retention, and its counterpart for the local disks.
+struct Limit {
+    name: &'static str,
+    total: i64,
+    local: i64,
+}
+
+impl Limit {
+    fn check_within_total(&self) -> Result<(), ConfigError> {
+        let Limit { name, total, local } = *self;
+        let why = match local {
+            _ if total < 0 => return Ok(()),
+            -1 => format!("Value must not be -1 as {name} value is set as {total}."),
+            _ if local > total => format!("Value must not be more than {name} property value: {total}"),
+            _ => return Ok(()),
+        };
+        Err(ConfigError::invalid(&format!("local.{name}"), local, why))
+    }
+
+    fn check_same_as_total(&self) -> Result<(), ConfigError> {
+        let Limit { name, total, local } = *self;
+        if local == AS_TOTAL || local == total {
+            return Ok(());
+        }
+        let message = format!(
+            "When `remote.log.copy.disable` is set to true, the `local.{name}` and `{name}` must be set to the \
+             identical value because there will be no more logs copied to the remote storage."
+        );
+        Err(ConfigError::about(&format!("local.{name}"), message))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::configs::ConfigLayers;
+
+    fn properties(text: &str) -> Properties {
+        let words: Vec<&str> = text.split(';').collect();
+        words.chunks_exact(2).map(|pair| (pair[0].to_owned(), pair[1].to_owned())).collect()
+    }
+
+    #[test]
+    fn configs_are_validated_as_by_kafkas_controller() {
+        let none = Properties::new();
+        for line in include_str!("../../testdata/tiered-topic-configs.tsv").lines().skip(1) {
+            let fields: Vec<&str> = line.split('\t').collect();
+            let layers = ConfigLayers { broker: &none, cluster: &none, file: &properties(fields[0]) };
+            let config = TopicConfig::effective(&properties(fields[2]), layers);
+            let outcome = validate(&config, is_enabled(&properties(fields[1])));
+            assert_eq!(outcome.map_or_else(|error| error.message, |()| "ok".to_owned()), fields[3], "{line}");
+        }
+    }
+}
