@@ -195,6 +195,10 @@ pub enum Part {
         context: RequestContext,
         groups: Vec<protocol::Str>,
     },
+    /// Asks every shard for the state of its tiered topics.
+    TieredStatus {
+        context: RequestContext,
+    },
     /// Asks every shard for the sizes of its partitions.
     DescribeLogDirs(DescribeLogDirsRequest),
 }

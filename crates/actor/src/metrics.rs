@@ -280,6 +280,8 @@ pub struct Metrics {
     pub log_files_max: u64,
     pub log_files_closed_for_others: u64,
     pub cleaner: CleanerMetrics,
+    /// Tiered storage, by the name of the topic.
+    pub remote: BTreeMap<Str, tiering::TopicStatistics>,
     pub quotas: BTreeMap<quota::Account, quota::Usage>,
     pub telemetry: Option<telemetry::Snapshot>,
     pub purgatory_produce: u64,
@@ -326,6 +328,9 @@ impl Metrics {
         self.log_files_max = self.log_files_max.saturating_add(other.log_files_max);
         self.log_files_closed_for_others += other.log_files_closed_for_others;
         self.cleaner.add(other.cleaner);
+        for (topic, statistics) in &other.remote {
+            self.remote.entry(topic.clone()).or_default().add(statistics);
+        }
         for (account, usage) in other.quotas {
             self.quotas.entry(account).or_default().add(&usage);
         }

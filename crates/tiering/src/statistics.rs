@@ -40,3 +40,42 @@ pub struct Gauges {
     /// Partitions that have a `TopicStatistics::problem`. This also counts followers.
     pub failing_partitions: u64,
 }
+
+impl TopicStatistics {
+    /// Adds the statistics of another shard or topic. Of two problems, the first is kept.
+    pub fn add(&mut self, other: &TopicStatistics) {
+        self.counters.add(&other.counters);
+        self.gauges.add(&other.gauges);
+        if self.problem.is_none() {
+            self.problem.clone_from(&other.problem);
+        }
+    }
+}
+
+impl Counters {
+    fn add(&mut self, other: &Counters) {
+        self.copy_requests += other.copy_requests;
+        self.copy_errors += other.copy_errors;
+        self.copy_bytes += other.copy_bytes;
+        self.fetch_requests += other.fetch_requests;
+        self.fetch_errors += other.fetch_errors;
+        self.fetch_bytes += other.fetch_bytes;
+        self.delete_requests += other.delete_requests;
+        self.delete_errors += other.delete_errors;
+        self.build_aux_state_requests += other.build_aux_state_requests;
+        self.build_aux_state_errors += other.build_aux_state_errors;
+    }
+}
+
+impl Gauges {
+    fn add(&mut self, other: &Gauges) {
+        self.copy_lag_bytes += other.copy_lag_bytes;
+        self.copy_lag_segments += other.copy_lag_segments;
+        self.delete_lag_bytes += other.delete_lag_bytes;
+        self.delete_lag_segments += other.delete_lag_segments;
+        self.remote_bytes += other.remote_bytes;
+        self.remote_segments += other.remote_segments;
+        self.loading_partitions += other.loading_partitions;
+        self.failing_partitions += other.failing_partitions;
+    }
+}

@@ -12,6 +12,7 @@ use protocol::Response;
 use protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 
+use super::tiered_status;
 use crate::shard::{Answer, Shard, Turn};
 use crate::shares::activity;
 
@@ -27,6 +28,9 @@ pub(crate) fn handle(
     call: Call,
     mut request: DescribeConfigsRequest,
 ) -> Answer {
+    if let Some(resource) = tiered_status::asked_for(&request) {
+        return tiered_status::handle(shard, turn, call, resource);
+    }
     let mut refused = Vec::new();
     request.resources.retain(|resource| {
         let owner = owner_of_configs(resource.resource_type, &resource.resource_name);

@@ -31,6 +31,7 @@ pub(crate) mod share_groups;
 pub(crate) mod share_offsets;
 pub(crate) mod share_state;
 pub(crate) mod streams_groups;
+pub(crate) mod tiered_status;
 pub(crate) mod tokens;
 pub(crate) mod topic_creation;
 pub(crate) mod transactions;

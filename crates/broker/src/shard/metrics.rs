@@ -42,10 +42,18 @@ impl Shard {
                 .sum::<u64>();
         metrics.fetch_session_evictions = self.requests.sessions.evictions;
         metrics.partitions = self.partitions.iter().map(partition_row).collect();
+        metrics.remote = self.remote_statistics();
         metrics.groups = self.group_rows();
         self.add_transaction_gauges(&mut metrics.transactions);
         self.add_share_gauges(&mut metrics.shares);
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
+    }
+
+    /// The statistics of the tiered topics that have a replica on this shard.
+    pub(crate) fn remote_statistics(
+        &self,
+    ) -> std::collections::BTreeMap<protocol::Str, tiering::TopicStatistics> {
+        self.metrics.remote.clone()
     }
 
     /// Counts the replicas that the metadata assigns to this shard and whose log could not be opened.

@@ -98,6 +98,10 @@ impl Shard {
                 let response = self.share_activity(&context, &groups);
                 self.answer_origin(turn, origin, response);
             }
+            Part::TieredStatus { context } => {
+                let response = handlers::tiered_status::describe(self, &context);
+                self.answer_origin(turn, origin, response);
+            }
             Part::DescribeLogDirs(request) => {
                 let response = handlers::describe_log_dirs::describe(self, &request);
                 self.answer_origin(turn, origin, Response::DescribeLogDirs(response));
