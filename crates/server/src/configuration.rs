@@ -186,6 +186,10 @@ impl ConfigurationValues {
             place: self.place_text(error.name.as_deref()),
             message: error.message,
         })?;
+        crate::remote_store::location(&config).map_err(|error| {
+            let message = error.to_string();
+            Invalid { place: self.place_of_first_key(&message), message }
+        })?;
         crate::audit::check(&config).map_err(|error| self.explain(&error))?;
         crate::http::check(&config).map_err(|error| self.explain(&error))?;
         let listener = config.str(METRICS_LISTENER).unwrap_or_default();
@@ -211,6 +215,12 @@ impl ConfigurationValues {
         last.map_or_else(|| self.source.clone(), ValueSource::to_string)
     }
 
+    /// The source of the first setting that a message names and that is set.
+    fn place_of_first_key(&self, message: &str) -> String {
+        let mut words = message.split_whitespace().map(|word| word.trim_end_matches(['.', ',']));
+        self.place_text(words.find(|word| self.values.contains_key(*word)))
+    }
+
     fn place_text(&self, name: Option<&str>) -> String {
         name.and_then(|name| self.place(name)).map_or_else(|| self.source.clone(), ValueSource::to_string)
     }
@@ -223,15 +233,20 @@ impl ConfigurationValues {
         if self.refuse_zookeeper().is_err() {
             return Vec::new();
         }
-        // The node's Connect worker judges its own settings.
-        let unknown =
-            unknown_names(&self.values()).into_iter().filter(|(name, _)| !name.starts_with("connect."));
-        let unknown = unknown.map(|(name, meant)| {
+        let checked = StaticConfig::parse(&self.values()).ok();
+        // The node's Connect worker and its object store judge their own settings.
+        let is_of_store = |name: &str| {
+            checked.as_ref().is_some_and(|config| crate::remote_store::is_plugin_key(config, name))
+        };
+        let of_store = checked.iter().flat_map(crate::remote_store::warnings);
+        let of_store = of_store.map(|text| format!("{}: {text}", self.place_of_first_key(&text)));
+        let mut unknown = unknown_names(&self.values());
+        unknown.retain(|(name, _)| !name.starts_with("connect.") && !is_of_store(name));
+        let unknown = unknown.into_iter().map(|(name, meant)| {
             let place = self.values.get(&name).map_or_else(String::new, |(_, place)| place.to_string());
             let hint = meant.map_or_else(String::new, |meant| format!(" (did you mean {meant}?)"));
             format!("{place}: unknown configuration {name}{hint}")
         });
-        let checked = StaticConfig::parse(&self.values()).ok();
         let heartbeats = checked.as_ref().and_then(|config| config.heartbeat_warning());
         let place = self.place_text(Some(HEARTBEAT_INTERVAL));
         let heartbeats = heartbeats.map(|text| format!("{place}: {text}"));
@@ -248,7 +263,8 @@ impl ConfigurationValues {
         let open = open.map(|text| format!("{}: {text}", self.place_text(Some("listeners"))));
         read_warnings
             .chain(unknown)
-            .chain(self.without_effect())
+            .chain(self.without_effect(is_of_store))
+            .chain(of_store)
             .chain(heartbeats)
             .chain(mistakes.flatten())
             .chain(open)
@@ -256,9 +272,10 @@ impl ConfigurationValues {
     }
 
     /// Returns warnings about settings that have no effect, grouped into one line per reason. Built-in values are
-    /// skipped.
-    fn without_effect(&self) -> Vec<String> {
-        let chosen = self.values.iter().filter(|(_, (_, place))| *place != ValueSource::Default);
+    /// skipped, and so are the keys that `is_skipped` names.
+    fn without_effect(&self, is_skipped: impl Fn(&str) -> bool) -> Vec<String> {
+        let chosen =
+            self.values.iter().filter(|(key, (_, place))| *place != ValueSource::Default && !is_skipped(key));
         let chosen: BTreeMap<String, String> =
             chosen.map(|(key, (value, _))| (key.clone(), value.clone())).collect();
         let warning = |(why, names): (&str, Vec<&str>)| {
@@ -353,7 +370,7 @@ mod tests {
             ("client.quota.callback.class", "com.example.Quotas", "remove this setting"),
             ("principal.builder.class", "com.example.Builder", "remove this setting"),
             ("replica.selector.class", "com.example.Selector", "RackAwareReplicaSelector, which is built in"),
-            ("remote.log.storage.system.enable", "true", "tiered storage is not supported yet"),
+            ("remote.log.storage.system.enable", "true", "Set barnabas.remote.url"),
         ] {
             let error = file(&format!("{key}={value}\n{standard}")).check().unwrap_err().to_string();
             assert!(error.starts_with(&format!("server.properties:1: {key} is {value}")), "{error}");

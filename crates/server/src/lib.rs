@@ -40,6 +40,7 @@ pub mod process;
 mod reactor;
 mod receive_threshold;
 pub mod recover_quorum;
+mod remote_store;
 mod request_memory;
 mod sasl_listeners;
 pub mod services;

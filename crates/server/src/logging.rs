@@ -122,11 +122,14 @@ pub fn filter_of(levels: &Levels) -> String {
 }
 
 /// Makes a panic in any thread abort the process. Otherwise the node would keep running
-/// with a shard that no longer serves requests.
+/// with a shard that no longer serves requests. Only the threads of the object store survive: their call fails.
 pub fn abort_on_panic() {
     let print_panic = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
         print_panic(panic);
+        if crate::remote_store::is_store_thread() {
+            return;
+        }
         eprintln!(
             "barnabas: this is a bug in Barnabas. The process exits now, and the next start recovers the logs"
         );

@@ -25,6 +25,7 @@ use crate::node_config::{Bind, binds, node_config};
 use crate::open_files;
 use crate::process::{self, Node, ProcessEnd};
 use crate::reactor::{Actor, Settings};
+use crate::remote_store::RemoteStore;
 use crate::request_memory::RequestMemory;
 use crate::sasl_listeners::Logins;
 use crate::services::{NodeHandle, StartServices};
@@ -95,6 +96,7 @@ fn run_as(
     limits.set(connection_bounds(&config)?);
     let listeners = Listeners::bind(&config, &limits).map_err(advise_second_node)?;
     require_formatting(&config, given.file_name(), &*file_system, &MountFiles::of_system())?;
+    let remote_store = crate::remote_store::start(&config)?;
     let opened =
         directories::open(&config, &file_system, &mut random, clock.now()).map_err(advise_second_node)?;
     let formatted = opened.formatted;
@@ -122,7 +124,7 @@ fn run_as(
         quorum_effects: actors.quorum_effects,
         file_system,
         clock,
-        settings: settings(&handle, transport),
+        settings: settings(&handle, transport, remote_store),
         controller_listeners: listeners.controllers,
         client_listeners: listeners.clients,
         node_id: config.node_id,
@@ -170,7 +172,7 @@ fn seed() -> Result<u64> {
     Ok(u64::from_le_bytes(bytes))
 }
 
-fn settings(node: &NodeHandle, transport: Arc<Transport>) -> Settings {
+fn settings(node: &NodeHandle, transport: Arc<Transport>, remote_store: Option<RemoteStore>) -> Settings {
     let config = &*node.config;
     Settings {
         frame_max: config.i32("socket.request.max.bytes") as usize,
@@ -183,6 +185,7 @@ fn settings(node: &NodeHandle, transport: Arc<Transport>) -> Settings {
         request_memory: RequestMemory::new(request_memory_max(config)),
         transport,
         events: Arc::clone(&node.events),
+        remote_store: remote_store.map(Arc::new),
     }
 }
 

@@ -131,7 +131,10 @@ fn settings(config: &StaticConfig) -> Settings {
         request_timeout_ms: config.i32("request.timeout.ms"),
         fetch_max_bytes: config.i32("fetch.max.bytes"),
         max_incremental_fetch_session_cache_slots: config.i32("max.incremental.fetch.session.cache.slots"),
-        remote_key_prefix: None,
+        remote_key_prefix: crate::remote_store::location(config)
+            .ok()
+            .flatten()
+            .map(|it| it.key_prefix().into()),
         max_request_partition_size_limit: config.i32("max.request.partition.size.limit"),
         log_retention_check_interval_ms: config.i64("log.retention.check.interval.ms"),
         log_flush_offset_checkpoint_interval_ms: config.i64("log.flush.offset.checkpoint.interval.ms"),

@@ -35,6 +35,9 @@ pub fn check(config: &StaticConfig, file: &str) -> Result<Startable> {
     crate::http::try_security(config, &logins)?;
     let mut startable = check_with(config, file, &MountFiles::of_system())?;
     startable.warnings.extend(crate::audit::file_warning(config));
+    if let Some(location) = crate::remote_store::location(config)? {
+        startable.warnings.extend(object_stores::Store::open(&location).err().map(|error| error.to_string()));
+    }
     startable.warnings.extend(key_warnings.into_iter().chain(logins.warnings()));
     startable.warnings.extend(logins.mechanism_warnings(config));
     Ok(startable)

@@ -30,6 +30,7 @@ pub struct Roles {
 #[derive(Clone)]
 pub struct StaticConfig {
     /// The values from the file. If the file sets `node.id` or `broker.id`, this contains both, with the same value.
+    /// `barnabas.remote.url` adds `remote.log.storage.system.enable=true`.
     pub given: BTreeMap<String, String>,
     values: BTreeMap<&'static str, Value>,
     pub roles: Roles,
@@ -59,7 +60,10 @@ impl std::fmt::Debug for StaticConfig {
 impl StaticConfig {
     /// Parses the values of a configuration file. Unknown names are not an error; [`unknown_names`] finds them.
     pub fn parse(given: &BTreeMap<String, String>) -> Result<StaticConfig, ConfigError> {
-        let given = with_id_synonyms(given)?;
+        let mut given = with_id_synonyms(given)?;
+        if given.get("barnabas.remote.url").is_some_and(|url| !url.trim().is_empty()) {
+            given.entry("remote.log.storage.system.enable".to_owned()).or_insert_with(|| "true".to_owned());
+        }
         let values = parse_values(&given)?;
         let mut config = StaticConfig {
             given,

@@ -48,12 +48,35 @@ const BROKER: &[(&str, &[&str])] = &[
             "follower.fetch.last.tiered.offset.enable",
             "remote.fetch.max.wait.ms",
             "remote.list.offsets.request.timeout.ms",
-            "remote.log.index.*",
-            "remote.log.manager.*",
-            "remote.log.metadata.*",
+            "remote.log.manager.copier.thread.pool.size",
+            "remote.log.manager.copy.max.bytes.per.second",
+            "remote.log.manager.expiration.thread.pool.size",
+            "remote.log.manager.fetch.max.bytes.per.second",
+            "remote.log.manager.task.*",
             "remote.log.reader.*",
-            "remote.log.storage.manager.*",
         ],
+    ),
+    ("the indexes of remote segments are cached in memory, with their data", &["remote.log.index.*"]),
+    (
+        "the byte rates of tiered storage are not measured in windows",
+        &["remote.log.manager.copy.quota.*", "remote.log.manager.fetch.quota.*"],
+    ),
+    (
+        "the shards do this work of tiered storage without extra threads",
+        &["remote.log.manager.follower.thread.pool.size", "remote.log.manager.thread.pool.size"],
+    ),
+    (
+        "tiered storage is built in, without plugins or their clients",
+        &[
+            "remote.log.metadata.custom.metadata.max.bytes",
+            "remote.log.metadata.manager.class.path",
+            "remote.log.metadata.manager.listener.name",
+            "remote.log.storage.manager.class.path",
+        ],
+    ),
+    (
+        "the settings of __remote_log_metadata always start with rlmm.config.",
+        &["remote.log.metadata.manager.impl.prefix"],
     ),
     ("Java classes are not supported", &["group.share.persister.class.name", "security.providers"]),
     (
@@ -104,6 +127,14 @@ const TOPIC: &[(&str, &[&str])] = &[("files are not preallocated", &["preallocat
 /// Name prefixes of the settings that Kafka passes to its plugins. These settings have no entry in the config tables.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
 
+/// The settings of Kafka's plugin for the metadata of tiered storage that take effect.
+const METADATA_TOPIC: &[&str] = &[
+    "rlmm.config.remote.log.metadata.topic.min.isr",
+    "rlmm.config.remote.log.metadata.topic.num.partitions",
+    "rlmm.config.remote.log.metadata.topic.replication.factor",
+    "rlmm.config.remote.log.metadata.topic.retention.ms",
+];
+
 pub(super) fn is_of_plugin(name: &str) -> bool {
     PLUGINS.iter().any(|beginning| name.starts_with(beginning))
 }
@@ -125,6 +156,9 @@ pub fn reason_without_effect(scope: Scope, name: &str) -> Option<&'static str> {
         return reason_without_effect(scope, &plain).or((!is_of_listener(&plain)).then_some(all));
     }
     if scope == Scope::Broker && lookup(scope, name).is_none() {
+        if METADATA_TOPIC.contains(&name) {
+            return None;
+        }
         return is_of_plugin(name).then_some("Java classes are not supported");
     }
     rows.iter().find(|(_, patterns)| patterns.iter().any(matches_name)).map(|(why, _)| *why)
@@ -190,16 +224,7 @@ pub fn refuse(config: &StaticConfig) -> Result<(), ConfigError> {
             return Err(ConfigError::about(name, format!("{name} is {class}, but {advice}")));
         }
     }
-    authorizer::refuse(config)?;
-    const TIERED: &str = "remote.log.storage.system.enable";
-    if config.bool(TIERED) {
-        let message = format!(
-            "{TIERED} is true, but tiered storage is not supported yet: records would stay on local disks only. Remove this \
-             setting"
-        );
-        return Err(ConfigError::about(TIERED, message));
-    }
-    Ok(())
+    authorizer::refuse(config)
 }
 
 /// Whether this is one of the settings in `CLASSES`, which name Java classes. For these, [`refuse`] accepts only the

@@ -25,6 +25,7 @@ const CRATES: &[&str] = &[
     "text",
     "sasl",
     "tls",
+    "object-stores",
     "barnabas",
 ];
 /// Source paths that only validate config values. A config that appears only there does not count as being read.
@@ -98,6 +99,15 @@ fn last_field(text: &str) -> &str {
 /// field.
 fn is_read(sources: &[Source], name: &str) -> bool {
     let quoted = format!("\"{name}\"");
+    // The keys of an object store are read below a prefix.
+    if let Some(sub_key) =
+        ["barnabas.remote.", "barnabas.backup."].iter().find_map(|it| name.strip_prefix(it))
+        && sources
+            .iter()
+            .any(|it| it.text.contains("const SUB_KEYS") && it.text.contains(&format!("{sub_key:?},")))
+    {
+        return true;
+    }
     let uses = |field: &str| {
         let field = format!(".{field}");
         sources.iter().filter(|source| !source.fills_fields).any(|source| {

@@ -60,7 +60,8 @@ pub fn environment_variables() -> Result<BTreeMap<String, String>, Invalid> {
 }
 
 fn is_setting(key: &str) -> bool {
-    lookup(Scope::Broker, key).is_some() || key.starts_with(PROVIDER) || key.starts_with("listener.name.")
+    let prefixes = [PROVIDER, "listener.name.", "rsm.config.", "rlmm.config."];
+    lookup(Scope::Broker, key).is_some() || prefixes.iter().any(|prefix| key.starts_with(prefix))
 }
 
 /// Suggests the setting that a misspelled environment variable was meant to set. Returns `None` for variables that are

@@ -81,6 +81,7 @@ fn node(shards: usize) -> Node<Echo, Echo> {
             request_memory: RequestMemory::new(64 << 20),
             transport: Transport::with(&[]),
             events: Arc::default(),
+            remote_store: None,
         },
         controller_listeners: Vec::new(),
         client_listeners: Acceptor::bind_for_shards(ListenerId(0), "127.0.0.1", 0, &limits).unwrap(),

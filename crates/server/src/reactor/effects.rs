@@ -5,6 +5,7 @@ use std::sync::Arc;
 use actor::event::{ActorId, ConnectionId, DirectoryIndex, DiskToken, Effect, Event, Level};
 use actor::message::Message;
 use platform::Time;
+use tiering::store::{StoreCall, StoreError, StoreReply};
 
 use super::{Actor, Mail, Notice, Reactor, mark_dirty};
 use crate::disk::JobContext;
@@ -76,7 +77,7 @@ impl<A: Actor> Reactor<A> {
                     self.notify(Notice::Fatal(format!("cannot start a thread for the balancer: {error}")));
                 }
             }
-            Effect::Store(_) => self.notify(Notice::Fatal("this node has no object store".to_owned())),
+            Effect::Store(call) => self.call_store(*call),
             Effect::CheckSchema(question) => self.notify(Notice::CheckSchema(self.id, question)),
             Effect::WakeAt { monotonic_us } => self.wake_at_us = Some(monotonic_us),
             Effect::Metrics(metrics) => {
@@ -109,6 +110,19 @@ impl<A: Actor> Reactor<A> {
             Effect::Stopped => {
                 self.stopped = true;
                 self.notify(Notice::Stopped(self.id));
+            }
+        }
+    }
+
+    fn call_store(&self, call: StoreCall) {
+        let own = self.own.clone();
+        let reply = move |reply| own.send(Mail::Event(Event::Stored(Box::new(reply))));
+        match &self.settings.remote_store {
+            Some(store) => store.call(call, reply),
+            None => {
+                let error =
+                    StoreError::Failed("this node has no object store. Set barnabas.remote.url".to_owned());
+                reply(StoreReply { id: call.id, result: Err(error) });
             }
         }
     }

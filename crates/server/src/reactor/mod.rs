@@ -135,6 +135,8 @@ pub struct Settings {
     pub request_memory: Arc<RequestMemory>,
     pub transport: Arc<Transport>,
     pub events: Arc<crate::event_log::EventLog>,
+    /// `None` without tiered storage.
+    pub remote_store: Option<Arc<crate::remote_store::RemoteStore>>,
 }
 
 impl Settings {

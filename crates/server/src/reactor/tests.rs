@@ -105,6 +105,7 @@ pub fn settings() -> Settings {
         request_memory: RequestMemory::new(16 << 20),
         transport: Transport::with(&[]),
         events: Arc::default(),
+        remote_store: None,
     }
 }
 

@@ -9,6 +9,7 @@ mod broker_security;
 mod client_metrics;
 mod extra;
 mod group;
+mod object_stores;
 mod queues;
 mod schemas;
 mod topic;
@@ -27,6 +28,7 @@ pub(crate) static BROKER: &[&[Definition]] = &[
     broker_security::ROWS,
     broker_remote::ROWS,
     extra::ROWS,
+    object_stores::REMOTE,
     schemas::BROKER,
 ];
 pub(crate) static DYNAMIC_ONLY: &[Definition] = extra::QUOTAS;
