@@ -150,6 +150,15 @@ tests:
       - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasBrokersUnstable"}', value: 1}], expr: *firing }
   - interval: 1m
     input_series:
+      - series: 'barnabas_backup_age_seconds{job="barnabas",instance="a"}'
+        values: 0+60x60
+      - series: 'barnabas_backup_interval_seconds{job="barnabas",instance="a"}'
+        values: 300x60
+    promql_expr_test:
+      - {eval_time: 26m, exp_samples: [], expr: *firing }
+      - {eval_time: 27m, exp_samples: [{labels: '{alertname="BarnabasBackupTooOld"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
       - series: 'barnabas_service_failures_total{job="barnabas",instance="a",service="connect"}'
         values: 0x29 1x60
     promql_expr_test:

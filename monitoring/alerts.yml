@@ -136,6 +136,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has restarted the process of {{ $labels.service }}. Its log has the reason."
 
+      - alert: BarnabasBackupTooOld
+        expr: barnabas_backup_age_seconds{job=~"barnabas.*"} > 3 * barnabas_backup_interval_seconds{job=~"barnabas.*"} + 60
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} knows of no complete backup from the last three intervals. Its log has the cause."
+
       - alert: BarnabasAuditEntriesLost
         expr: increase(barnabas_audit_entries_lost_total{job=~"barnabas.*"}[15m]) > 0
         for: 1m

@@ -45,6 +45,7 @@ pub const STEPS: &[&str] = &[
     "chaos services",
     "chaos sick",
     "chaos empty-disk",
+    "chaos restore",
     "interop upgrade",
     "interop upgrade --from 6e75d88",
     "package --test",

@@ -19,6 +19,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("tls", &["--test", "integration", "fuzz::"]),
     ("sasl", &["--test", "integration", "fuzz::"]),
     ("records", &["--test", "integration", "fuzz::"]),
+    ("backup", &["--lib", "fuzz_"]),
     ("storage", &["--test", "integration", "fuzz::"]),
     ("metadata", &["--test", "integration", "fuzz::"]),
     // A filter matches any part of a name, so this one selects `transaction_fuzz` too.

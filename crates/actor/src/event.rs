@@ -255,6 +255,8 @@ pub enum Effect {
     },
     /// The SCRAM credentials or the ACLs are loaded or have changed. The server needs them for HTTP.
     Permissions(Arc<Permissions>),
+    /// The committed metadata up to this offset. Only a node that makes backups reports it.
+    Metadata(i64, Arc<metadata::image::MetadataImage>),
     /// Replace the quotas that limit the rate of new connections.
     ConnectionQuotas(quota::AddressRates, quota::Windows),
     Send {

@@ -71,6 +71,8 @@ pub fn own() -> Vec<Command> {
         of_clap::<crate::console::Arguments>("console"),
         of_clap::<crate::schema_registry::Arguments>("schema-registry"),
         of_clap::<crate::recover_quorum::Arguments>("recover-quorum"),
+        of_clap::<crate::backup::commands::Arguments>("backup"),
+        of_clap::<crate::backup::restore::Arguments>("restore"),
         of_clap::<crate::secure::Arguments>("secure"),
         of_clap::<crate::streams_demo::Arguments>("streams-demo"),
         Command::new("storage", &storage::COMMANDS, &storage::flags()),

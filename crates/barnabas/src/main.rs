@@ -7,6 +7,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 mod arguments;
+mod backup;
 mod cluster;
 mod completion;
 mod connect;
@@ -107,6 +108,8 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         "links" => links::run(arguments),
         "schema-registry" | "schema-registry-start" => schema_registry::run(arguments),
         "recover-quorum" => recover_quorum::run(arguments),
+        "backup" => backup::commands::run(arguments),
+        "restore" => backup::restore::run(arguments),
         "secure" => secure::run(arguments),
         "server-stop" => stop::run(arguments),
         "storage" => storage::run(arguments.get(1..).unwrap_or_default()),

@@ -17,6 +17,10 @@ Run a node:
   recover-quorum FILE [--dry-run]           rebuilds the quorum from this node after most controllers are lost
   container                                 formats and starts a node as Kafka's container image does
 
+Use the backups that a cluster with barnabas.backup.url makes:
+  backup list|verify [FILE] [--from URL]    lists them, or reads and checks one
+  restore [FILE] --from URL [--dry-run]     builds a node of a new cluster from one
+
 Look at a cluster in a browser, or reach it with curl:
   console --bootstrap-server HOST:PORT      the web console and the REST API alone, also for Apache Kafka.
                                             Plain `barnabas` has them too, and prints their address

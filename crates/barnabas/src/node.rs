@@ -77,6 +77,10 @@ impl Overrides {
     pub fn of_values(values: Vec<String>) -> Overrides {
         Overrides { values, ..Overrides::default() }
     }
+
+    pub fn with_data(self, data: Option<String>) -> Overrides {
+        Overrides { data, ..self }
+    }
 }
 
 /// Checks a properties file for errors and unknown names. Exit code 1 if a node would not start with it.

@@ -162,15 +162,22 @@ impl Store {
 
     /// The objects whose keys start with `prefix`, in no promised order. `timeout` applies to each step.
     pub fn list(&self, prefix: &str, timeout: Duration) -> Listing {
+        self.list_after(prefix, "", timeout)
+    }
+
+    /// Like `list`, but only the keys that sort after `after`. A bucket does not send the others.
+    pub fn list_after(&self, prefix: &str, after: &str, timeout: Duration) -> Listing {
         let parent = prefix.rsplit_once('/').map(|(parent, _)| parse_key(parent)).transpose();
         let objects = match (parent, &self.backend) {
             (Err(error), _) => futures_util::stream::iter([Err(error)]).boxed(),
-            (Ok(parent), Backend::Cloud(cloud)) => Arc::clone(cloud).list(parent.as_ref()),
+            (Ok(parent), Backend::Cloud(cloud)) => {
+                Arc::clone(cloud).list(parent.as_ref(), parse_key(after).ok().filter(|_| after > prefix))
+            }
             (Ok(parent), Backend::Directory(directory)) => {
                 directory.list(parent.map(String::from).unwrap_or_default())
             }
         };
-        Listing { store: self.clone(), objects, prefix: prefix.to_owned(), timeout }
+        Listing { store: self.clone(), objects, prefix: prefix.to_owned(), after: after.to_owned(), timeout }
     }
 
     pub(crate) async fn within<T>(
@@ -207,6 +214,7 @@ pub struct Listing {
     store: Store,
     objects: BoxStream<'static, Result<Object>>,
     prefix: String,
+    after: String,
     timeout: Duration,
 }
 
@@ -216,7 +224,7 @@ impl Listing {
         loop {
             let step = async { self.objects.next().await.transpose() };
             match self.store.within(self.timeout, step).await? {
-                Some(object) if !object.key.starts_with(&self.prefix) => {}
+                Some(object) if !object.key.starts_with(&self.prefix) || object.key <= self.after => {}
                 other => return Ok(other),
             }
         }

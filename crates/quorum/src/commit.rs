@@ -117,6 +117,9 @@ impl Quorum {
             return;
         }
         let (image, delta) = self.loader.publish();
+        if self.config.str("barnabas.backup.url").is_some_and(|url| !url.trim().is_empty()) {
+            turn.effects.push(Effect::Metadata(last, Arc::new(image.clone())));
+        }
         let kraft_version = self.raft.quorum().kraft_version();
         let is_awaited = self.waiting.iter().any(|waiting| waiting.offset <= last)
             || self.local_broker.awaited_offset().is_some_and(|offset| offset <= last)

@@ -131,7 +131,9 @@ impl Quorum {
         let topics = &self.history_watch.unexplained_topics;
         let image = self.loader.head();
         let is_current = self.acls_loaded_at.is_some_and(|offset| self.applied >= offset);
-        if topics.is_empty() || !is_current || self.has_ended {
+        // The topics of a restored cluster are among its bootstrap records.
+        let is_bootstrapped = image.finalized_metadata_version().is_some() && !self.loader.in_transaction();
+        if topics.is_empty() || !is_current || !is_bootstrapped || self.has_ended {
             return;
         }
         // As in Kafka, a node that is a cluster by itself starts, and keeps its logs as strays.

@@ -59,6 +59,24 @@ fn seed() -> u64 {
 pub fn format(config: &StaticConfig, wanted: &Wanted, wall_ms: i64) -> Result<Vec<String>, String> {
     check_initial_voters(config, &wanted.first)?;
     let (levels, version) = requested_levels(config, wanted)?;
+    format_with(config, wanted, (format::bootstrap(version, &levels), version), wall_ms)
+}
+
+/// Fails if formatting would refuse the voters or the users. A restore asks before it writes any log.
+pub fn check(config: &StaticConfig, wanted: &Wanted, version: MetadataVersion) -> Result<(), String> {
+    check_initial_voters(config, &wanted.first)?;
+    let path = metadata_log_directory(config);
+    voters(config, &wanted.first, &path, &mut BTreeMap::new())?;
+    crate::format_scram::records(&wanted.scram, version).map(drop)
+}
+
+/// As `format`, with these first records of the metadata log instead of the features that `wanted` asks for.
+pub fn format_with(
+    config: &StaticConfig,
+    wanted: &Wanted,
+    (mut records, version): (Vec<MetadataRecord>, MetadataVersion),
+    wall_ms: i64,
+) -> Result<Vec<String>, String> {
     if let FirstVoters::Controllers(list) = &wanted.first {
         list.split(',').try_for_each(|one| parse_voter(one, "").map(drop))?;
     }
@@ -94,7 +112,6 @@ pub fn format(config: &StaticConfig, wanted: &Wanted, wall_ms: i64) -> Result<Ve
     let mut directories: BTreeMap<PathBuf, Uuid> =
         unformatted.into_iter().map(|path| (path, random.uuid())).collect();
     let voters = voters(config, &wanted.first, &metadata_directory, &mut directories)?;
-    let mut records = format::bootstrap(version, &levels);
     records.extend(credentials);
     let mut lines = vec![format_records(&records, version)];
     let dynamic = voters != InitialVoters::None;

@@ -50,6 +50,7 @@ mod systemd;
 mod transport;
 mod watcher;
 
+pub use directories::paths as directory_paths;
 pub use first_start::is_only_controller;
 pub use logging::{
     node_directives, set_further_directives, set_node_directives, start as start_logging,

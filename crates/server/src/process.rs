@@ -346,14 +346,27 @@ impl Supervisor {
                         http.set_permissions(permissions);
                     }
                 }
+                Notice::Metadata(offset, image) => {
+                    if let Some(handle) = &self.handle {
+                        handle.set_metadata(offset, image);
+                    }
+                }
                 Notice::Scrape(reply) => {
                     let (node_id, listeners) = (self.node_id, self.dynamic_listeners.names());
                     let certificates = self.transport.keys.certificates();
                     let events = self.handle.as_ref().map(|node| node.events.counts()).unwrap_or_default();
                     let services =
                         self.handle.as_ref().map(|node| node.service_statuses()).unwrap_or_default();
-                    let about =
-                        Scrape { node_id, listeners, certificates, events, services, ..Scrape::default() };
+                    let backups = self.handle.as_ref().and_then(|node| node.backups());
+                    let about = Scrape {
+                        node_id,
+                        listeners,
+                        certificates,
+                        events,
+                        services,
+                        backups,
+                        ..Scrape::default()
+                    };
                     if self.scrape_collector.begin(reply, self.mailboxes.shard_count() + 1, about) {
                         self.mailboxes
                             .actors()

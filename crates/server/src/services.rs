@@ -9,6 +9,7 @@ use actor::cluster_event::{ClusterEvent, EventKind};
 pub use actor::schemas::{Field, SchemaAnswer, SchemaId, SchemaQuestion};
 use anyhow::Result;
 use metadata::configs::{Listener, NO_REGISTRY_ADVICE, Properties, StaticConfig};
+use metadata::image::MetadataImage;
 
 use crate::event_log::EventLog;
 use crate::reactor::Notice;
@@ -48,6 +49,17 @@ pub struct ServiceStatus {
     pub failure: Option<String>,
 }
 
+/// What the node knows of the cluster's backups. It outlives the process of the service, so the age keeps growing.
+#[derive(Clone, Debug, Default)]
+pub struct BackupStatus {
+    pub interval_ms: i64,
+    /// The time of the newest complete backup.
+    pub complete_ms: Option<i64>,
+    pub partitions_behind: usize,
+    pub uploaded_bytes: u64,
+    pub failures: u64,
+}
+
 pub struct NodeHandle {
     pub config: Arc<StaticConfig>,
     pub events: Arc<EventLog>,
@@ -60,6 +72,9 @@ pub struct NodeHandle {
     schema_checker: OnceLock<SchemaChecker>,
     notices: OnceLock<mpsc::Sender<Notice>>,
     services: Mutex<BTreeMap<&'static str, ServiceStatus>>,
+    /// Only a node that makes backups has these two.
+    metadata: Mutex<Option<(i64, Arc<MetadataImage>)>>,
+    backups: Mutex<Option<BackupStatus>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -80,6 +95,8 @@ impl NodeHandle {
             schema_checker,
             notices,
             services: Mutex::default(),
+            metadata: Mutex::default(),
+            backups: Mutex::default(),
         })
     }
 
@@ -98,6 +115,23 @@ impl NodeHandle {
 
     pub(crate) fn service_statuses(&self) -> BTreeMap<&'static str, ServiceStatus> {
         lock(&self.services).clone()
+    }
+
+    pub(crate) fn set_metadata(&self, offset: i64, image: Arc<MetadataImage>) {
+        *lock(&self.metadata) = Some((offset, image));
+    }
+
+    /// The committed metadata, if it includes the record at `offset`.
+    pub fn metadata_including(&self, offset: i64) -> Option<Arc<MetadataImage>> {
+        lock(&self.metadata).clone().filter(|(last, _)| *last >= offset).map(|(_, image)| image)
+    }
+
+    pub fn update_backups(&self, update: impl FnOnce(&mut BackupStatus)) {
+        update(lock(&self.backups).get_or_insert_default());
+    }
+
+    pub(crate) fn backups(&self) -> Option<BackupStatus> {
+        lock(&self.backups).clone()
     }
 
     /// Logs the failure, and adds it to the recent events.

@@ -86,6 +86,7 @@ impl World {
             | Effect::FetchKeys { .. }
             | Effect::Audit(_)
             | Effect::Permissions(_)
+            | Effect::Metadata(..)
             | Effect::LogRefusal { .. }
             | Effect::WarnAboutClient { .. }
             | Effect::LogLevels(_)

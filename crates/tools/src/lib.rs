@@ -77,6 +77,7 @@ mod without_effect;
 
 pub use connecting::default_config;
 pub use features::{print_storage_dependencies, print_version_mapping};
+pub use jobs::progress_line::ProgressLine;
 pub use output::exit_when_output_closes;
 pub use profiles::choose as choose_profile;
 pub use tool_exit::ToolExit;

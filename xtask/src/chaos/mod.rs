@@ -7,6 +7,7 @@ mod empty_disk;
 mod exactly_once;
 mod hangs;
 mod queues;
+mod restore;
 mod services;
 mod sick;
 mod torture;
@@ -41,6 +42,8 @@ enum Command {
     ExactlyOnce(exactly_once::ExactlyOnce),
     /// Work through a queue with Rust and Java workers, while brokers and workers are killed: docs/benchmarks/queues.md
     Queues(queues::QueueChaos),
+    /// Kill nodes while they make backups, delete all disks, restore onto fewer nodes, and compare every record
+    Restore(restore::RestoreChaos),
     /// Crash a node's services and exhaust their memory, and check that its clients notice nothing
     Services(services::ServiceChaos),
     /// Freeze or stall one node, or hang or fill its disk, and measure how long writes pause: docs/operations/sick-nodes.md
@@ -58,6 +61,7 @@ impl Chaos {
             Some(Command::EmptyDisk(command)) => command.run(),
             Some(Command::ExactlyOnce(command)) => command.run(),
             Some(Command::Queues(command)) => command.run(),
+            Some(Command::Restore(command)) => command.run(),
             Some(Command::Services(command)) => command.run(),
             Some(Command::Sick(command)) => command.run(),
             Some(Command::Torture(command)) => command.run(),

@@ -245,9 +245,26 @@ pub const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "backup",
+        &[
+            "types",
+            "text",
+            "platform",
+            "records",
+            "protocol",
+            "storage",
+            "metadata",
+            "client",
+            "object-stores",
+        ],
+    ),
+    (
         "barnabas",
         &[
             "backoff",
+            "backup",
+            "object-stores",
+            "platform",
             "text",
             "metadata",
             "server",

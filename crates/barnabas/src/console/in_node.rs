@@ -117,7 +117,7 @@ pub fn serve_for_node(
     let for_metrics = Arc::clone(parent);
     target.metrics = Some(Arc::new(move |out| match for_metrics.request(Request::Metrics)? {
         Response::Metrics(text) => out.write_all(text?.as_bytes()).ok(),
-        Response::Events(_) => None,
+        _ => None,
     }));
     plan.events = Some(events(node.config.node_id, Arc::clone(parent)));
     plan.setup = links.setup;
@@ -189,7 +189,7 @@ fn plan(node: &Arc<NodeHandle>, own_connect: Option<&NodeConnect>) -> Result<Opt
 fn events(node_id: i32, parent: Arc<Parent>) -> NodeEvents {
     let recent = move || match parent.request(Request::Events)? {
         Response::Events(rows) => Some(rows),
-        Response::Metrics(_) => None,
+        _ => None,
     };
     NodeEvents { node_id, recent: Arc::new(recent) }
 }

@@ -52,6 +52,10 @@ impl Parent {
         response
     }
 
+    pub fn report_backup(&self, status: backup::Status, failures: u64) {
+        self.send(&ToNode::Backup(status, failures));
+    }
+
     /// Exits, and the node starts a new process.
     pub fn fail(&self, reason: String) -> ! {
         self.send(&ToNode::Failed(reason));
@@ -116,6 +120,7 @@ fn serve(parent: &Arc<Parent>, start: Start, listeners: Vec<TcpListener>) -> Res
         Role::Console(links) => crate::console::serve_for_node(&node, parent, &links, listeners)?,
         Role::Registry => crate::schema_registry::serve_for_node(&node, parent, listeners)?,
         Role::Connect(worker) => crate::connect::serve_for_node(&node, parent, &worker, listeners)?,
+        Role::Backup => crate::backup::serve_for_node(&node, parent)?,
     }
     let mut is_node_stopping = false;
     for message in messages {

@@ -65,18 +65,23 @@ pub enum ToNode {
     Pong,
     SchemaChecked(u64, #[serde(with = "Answer")] SchemaAnswer),
     Request(u64, Request),
+    /// With the number of failures, which includes those that the status does not repeat.
+    Backup(backup::Status, u64),
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub enum Request {
     Metrics,
     Events,
+    /// The node's metadata, if it includes the record at this offset.
+    Metadata(i64),
 }
 
 #[derive(Serialize, Deserialize)]
 pub enum Response {
     Metrics(Option<String>),
     Events(Vec<console::EventRow>),
+    Metadata(Option<Box<backup::Snapshot>>),
 }
 
 #[derive(Serialize, Deserialize)]

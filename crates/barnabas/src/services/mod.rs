@@ -1,5 +1,5 @@
-//! The services of a node: the console with the REST API, the schema registry and Connect. The node checks their
-//! settings and binds their listeners, and each runs in a child process of the same program (decision 0024).
+//! The services of a node: the console with the REST API, the schema registry, Connect and backups. The node
+//! checks their settings and binds their listeners, and each runs in a child process of the same program (decision 0024).
 
 mod child;
 mod memory;

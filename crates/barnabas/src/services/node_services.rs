@@ -48,6 +48,9 @@ impl NodeServices {
         warnings.extend(of_connect);
         lines.extend(has_connect.then(|| "Kafka Connect: a worker runs in the node".to_owned()));
         warnings.extend(NodeConsole::check(&node)?);
+        let (of_backup, backup_line) = crate::backup::check(&node)?;
+        warnings.extend(of_backup);
+        lines.extend(backup_line);
         Ok((warnings, lines))
     }
 
@@ -58,8 +61,11 @@ impl NodeServices {
         let connect_line = connect.as_ref().map(|connect| format!("Kafka Connect: {}", connect.url));
         let links = Links { registry: registry.for_console, connect, setup: self.console.setup };
         let (console_line, console_service) = self.console.prepare(node, links)?.unzip();
+        let (backup_line, backup_service) = crate::backup::prepare(node)?.unzip();
         // They stop in this order, because Connect's converters may need the registry until the end.
-        for service in [connect_service, registry.service, console_service].into_iter().flatten() {
+        for service in
+            [connect_service, registry.service, console_service, backup_service].into_iter().flatten()
+        {
             self.supervise(node, service).context("cannot start a thread")?;
         }
         let supervisors = self.supervisors.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -71,7 +77,7 @@ impl NodeServices {
                 supervisor.stop(STOP_TIMEOUT);
             }
         });
-        Ok([registry.line, connect_line, console_line].into_iter().flatten().collect())
+        Ok([registry.line, connect_line, console_line, backup_line].into_iter().flatten().collect())
     }
 
     fn supervise(&self, node: &Arc<NodeHandle>, service: Service) -> std::io::Result<()> {

@@ -14,6 +14,7 @@ pub enum Role {
     /// The node's own registry, and the answers to schema validation from that or another registry.
     Registry,
     Connect(NodeConnect),
+    Backup,
 }
 
 pub const CONSOLE_MEMORY: &str = "barnabas.console.memory.max.bytes";
@@ -27,6 +28,7 @@ impl Role {
             Role::Console(_) => "console",
             Role::Registry => "schema-registry",
             Role::Connect(_) => "connect",
+            Role::Backup => "backup",
         }
     }
 
@@ -36,6 +38,7 @@ impl Role {
             Role::Console(_) => "the console",
             Role::Registry => "the schema registry",
             Role::Connect(_) => "Kafka Connect",
+            Role::Backup => "the backup service",
         }
     }
 
@@ -44,6 +47,7 @@ impl Role {
             Role::Console(_) => CONSOLE_MEMORY,
             Role::Registry => REGISTRY_MEMORY,
             Role::Connect(_) => CONNECT_MEMORY,
+            Role::Backup => "barnabas.backup.memory.max.bytes",
         }
     }
 
@@ -58,6 +62,6 @@ impl Role {
 
     /// Whether the service has offsets to commit or a group to leave while its node still serves.
     pub fn has_orderly_stop(&self) -> bool {
-        !matches!(self, Role::Console(_))
+        !matches!(self, Role::Console(_) | Role::Backup)
     }
 }

@@ -227,6 +227,7 @@ impl Supervisor {
         let Some(process) = &mut self.process else { return };
         let Ok(messages) = process.exchange() else { return self.end_process() };
         let pid = process.id();
+        let is_backup = matches!(self.service.role, Role::Backup);
         for message in messages {
             match message {
                 ToNode::Failed(reason) => process.failure = Some(reason),
@@ -240,6 +241,16 @@ impl Supervisor {
                     process.send(&ToService::Response(number, Response::Events(events(&self.node))));
                 }
                 ToNode::Request(number, Request::Metrics) => send_metrics(&self.node, &self.own, pid, number),
+                // The metadata has secrets, which the other services have no use for.
+                ToNode::Request(number, Request::Metadata(offset)) if is_backup => {
+                    let image = self.node.metadata_including(offset);
+                    let snapshot = image.map(|image| Box::new(backup::Snapshot { image: (*image).clone() }));
+                    process.send(&ToService::Response(number, Response::Metadata(snapshot)));
+                }
+                ToNode::Backup(status, failures) if is_backup => {
+                    crate::backup::on_status(&self.node, status, failures)
+                }
+                ToNode::Request(_, Request::Metadata(_)) | ToNode::Backup(..) => {}
             }
         }
     }

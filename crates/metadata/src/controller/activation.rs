@@ -66,7 +66,12 @@ impl Controller {
         if level_of(&records, METADATA_VERSION).is_none() {
             records.splice(0..0, bootstrap_records(MetadataVersion::LATEST_PRODUCTION).into_iter().take(1));
         }
-        if level_of(&records, ELIGIBLE_LEADER_REPLICAS_VERSION).unwrap_or(0) > 0 {
+        // A restored cluster brings its own value.
+        let has_minimum = records.iter().any(|record| {
+            matches!(record, MetadataRecord::Config(config)
+                if config.resource_type == ConfigResource::BROKER && config.name == "min.insync.replicas")
+        });
+        if level_of(&records, ELIGIBLE_LEADER_REPLICAS_VERSION).unwrap_or(0) > 0 && !has_minimum {
             records.push(self.static_min_in_sync_replicas());
         }
         records

@@ -81,8 +81,15 @@ impl Cloud {
         Ok(())
     }
 
-    pub fn list(self: Arc<Cloud>, parent: Option<&Path>) -> BoxStream<'static, Result<Object>> {
-        let entries = self.client.list(parent);
+    pub fn list(
+        self: Arc<Cloud>,
+        parent: Option<&Path>,
+        after: Option<Path>,
+    ) -> BoxStream<'static, Result<Object>> {
+        let entries = match after {
+            Some(after) => self.client.list_with_offset(parent, &after),
+            None => self.client.list(parent),
+        };
         let objects = entries.map(move |entry| {
             let entry = entry.map_err(|error| self.explain("list", "objects", &error))?;
             Ok(Object { key: entry.location.into(), size: entry.size, modified: entry.last_modified.into() })

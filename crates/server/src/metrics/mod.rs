@@ -1,6 +1,7 @@
 //! Collects the metrics of all threads on request, and writes them as text.
 
 mod audit;
+mod backups;
 mod certificates;
 mod cleaner;
 mod client_telemetry;
@@ -31,7 +32,7 @@ pub(crate) use process::process_usage;
 use text::Exposition;
 pub use traffic::Traffic;
 
-use crate::services::ServiceStatus;
+use crate::services::{BackupStatus, ServiceStatus};
 use crate::transport::Certificate;
 
 /// The content of one scrape.
@@ -43,6 +44,7 @@ pub struct Scrape {
     pub certificates: Vec<Certificate>,
     pub events: BTreeMap<EventKind, u64>,
     pub services: BTreeMap<&'static str, ServiceStatus>,
+    pub backups: Option<BackupStatus>,
     pub metrics: Metrics,
     pub traffic: Vec<(ActorId, Traffic)>,
 }
@@ -66,6 +68,9 @@ impl Scrape {
         process::write(out)?;
         events::write(&self.events, out)?;
         services::write(&self.services, out)?;
+        if let Some(status) = &self.backups {
+            backups::write(status, out)?;
+        }
         audit::write(out)
     }
 }

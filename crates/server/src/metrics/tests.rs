@@ -93,6 +93,7 @@ fn scrape() -> Scrape {
         certificates: Vec::new(),
         events: Default::default(),
         services: Default::default(),
+        backups: None,
         metrics,
         traffic: vec![(ActorId::Quorum, traffic)],
     }
@@ -124,6 +125,7 @@ fn the_manual_lists_every_metric() {
     // Services, share partitions and quotas have metrics only while they exist.
     let mut scrape = scrape();
     scrape.services.insert("console", ServiceStatus::default());
+    scrape.backups = Some(Default::default());
     scrape.metrics.shares.partitions.push(SharePartitionRow {
         group: "g".into(),
         topic: "a".into(),

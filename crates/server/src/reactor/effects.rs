@@ -58,6 +58,7 @@ impl<A: Actor> Reactor<A> {
             Effect::Send { to, message } => self.send(to, message),
             Effect::Audit(entry) => crate::audit::record(*entry),
             Effect::Permissions(permissions) => self.notify(Notice::Permissions(permissions)),
+            Effect::Metadata(offset, image) => self.notify(Notice::Metadata(offset, image)),
             Effect::ConnectionQuotas(rates, windows) => self.notify(Notice::ConnectionQuotas(rates, windows)),
             Effect::Flush { token, directory, files, directories } => {
                 self.disk.sync(self.job_context(token, directory), files, directories)

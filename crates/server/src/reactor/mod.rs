@@ -109,6 +109,8 @@ pub enum Notice {
     FetchKeys(String),
     /// The SCRAM credentials or the ACLs are loaded or have changed.
     Permissions(Arc<actor::event::Permissions>),
+    /// The committed metadata up to this offset, for backups.
+    Metadata(i64, Arc<metadata::image::MetadataImage>),
     /// A shard has a question for the schema registry.
     CheckSchema(ActorId, Box<actor::schemas::SchemaQuestion>),
     /// A service has failed, or has recovered.

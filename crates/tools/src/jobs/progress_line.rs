@@ -13,6 +13,12 @@ pub struct ProgressLine {
     waiting: Option<String>,
 }
 
+impl Default for ProgressLine {
+    fn default() -> ProgressLine {
+        ProgressLine::new()
+    }
+}
+
 impl ProgressLine {
     pub fn new() -> ProgressLine {
         let is_terminal = std::io::stderr().is_terminal();

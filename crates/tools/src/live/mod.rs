@@ -17,7 +17,8 @@ use crate::ToolExit;
 use crate::connecting::{self, block_on};
 use crate::short_forms::DEFAULT_SERVER;
 use view::{Node, UnhealthyPartition};
-pub(crate) use view::{View, size};
+pub(crate) use view::View;
+pub use view::size;
 
 /// How to print the state.
 #[derive(Clone, Copy, Debug, Default)]

@@ -126,6 +126,17 @@ pub(crate) static ROWS: &[Definition] = &[
         .at_least(16 << 20)
         .doc("Memory at which the process of Kafka Connect is restarted. The default is three quarters of the machine's \
               memory."),
+    long("barnabas.backup.interval.ms", Text("300000"))
+        .between(100, 31_536_000_000)
+        .doc("Time from one backup to the next."),
+    long("barnabas.backup.retention.ms", Text("604800000"))
+        .at_least(1000)
+        .doc("How far back a cluster can be restored. The newest complete backup never expires."),
+    password("barnabas.backup.encryption.key", NULL)
+        .doc("32 random bytes in Base64, with which backups are encrypted. A restore is impossible without it."),
+    long("barnabas.backup.memory.max.bytes", NULL)
+        .at_least(16 << 20)
+        .doc("Memory at which the process that makes backups is restarted. The default is half of the machine's memory."),
     string("barnabas.alerts.file", Text(""))
         .doc("File with the rules and the receivers of alerts; empty disables them."),
     string("barnabas.audit.file", Text(""))

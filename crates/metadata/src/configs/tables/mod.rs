@@ -29,6 +29,7 @@ pub(crate) static BROKER: &[&[Definition]] = &[
     broker_remote::ROWS,
     extra::ROWS,
     object_stores::REMOTE,
+    object_stores::BACKUP,
     schemas::BROKER,
 ];
 pub(crate) static DYNAMIC_ONLY: &[Definition] = extra::QUOTAS;

@@ -38,3 +38,5 @@ macro_rules! store_rows {
 
 pub(crate) static REMOTE: &[Definition] =
     store_rows!("barnabas.remote.", "Turns tiered storage on, and names the place for its segments");
+pub(crate) static BACKUP: &[Definition] =
+    store_rows!("barnabas.backup.", "Turns continuous backups on, and names the place for them");

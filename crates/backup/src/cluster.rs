@@ -1,0 +1,179 @@
+//! The real cluster as a `Source`: requests with the node's own login, and the node's metadata image.
+
+use std::ops::Range;
+use std::time::{Duration, Instant, UNIX_EPOCH};
+
+use client::{Cluster, Connection, EARLIEST, LATEST};
+use metadata::image::MetadataImage;
+use protocol::messages::create_topics_request::CreatableTopic;
+use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use protocol::messages::{CreateTopicsRequest, DescribeQuorumRequest, FetchRequest, ListOffsetsRequest};
+use protocol::{ErrorCode, Str};
+use types::NodeId;
+
+use crate::error::{Error, Result};
+use crate::snapshot::{IDENTITY_TOPIC, Snapshot};
+use crate::source::{Fetched, Location, Source};
+
+const FETCH_BYTES_MAX: i32 = 4 << 20;
+const FETCH_WAIT_MS: i32 = 500;
+const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
+const METADATA_BACKOFF_MS: i64 = 50;
+
+/// Gives the node's metadata if it includes the record at this offset of the metadata log.
+pub type NodeMetadata = Box<dyn Fn(i64) -> Option<Snapshot>>;
+
+pub struct LiveCluster {
+    cluster: Cluster,
+    node_metadata: NodeMetadata,
+    replication_factor: i16,
+    started: Instant,
+}
+
+impl LiveCluster {
+    /// `replication_factor` is that of the topic which identifies the cluster.
+    pub fn new(cluster: Cluster, node_metadata: NodeMetadata, replication_factor: i16) -> LiveCluster {
+        LiveCluster { cluster, node_metadata, replication_factor, started: Instant::now() }
+    }
+
+    async fn leader(&self, location: &Location) -> Result<Connection> {
+        let connection = self.cluster.node(NodeId(location.leader)).await;
+        if connection.is_err() {
+            // The broker may have a new address. The next attempt reports a failure of this request.
+            let _ = self.cluster.refresh(Some(&[])).await;
+        }
+        Ok(connection?)
+    }
+
+    async fn offset(&self, location: &Location, timestamp: i64) -> Result<i64> {
+        let partition = ListOffsetsPartition {
+            partition_index: location.id.0.partition,
+            current_leader_epoch: location.leader_epoch,
+            timestamp,
+        };
+        let topics = vec![ListOffsetsTopic { name: location.topic.clone(), partitions: vec![partition] }];
+        let request = ListOffsetsRequest { replica_id: -1, topics, ..Default::default() };
+        let response = self.leader(location).await?.call(&request).await?;
+        let found = only(response.topics.into_iter().flat_map(|topic| topic.partitions))?;
+        client::Error::check(found.error_code, None)?;
+        Ok(found.offset)
+    }
+
+    async fn metadata_high_watermark(&self) -> Result<i64> {
+        let partitions = vec![PartitionData { partition_index: 0 }];
+        let topics = vec![TopicData { topic_name: Str::from_static("__cluster_metadata"), partitions }];
+        let response = self.cluster.any().await?.call(&DescribeQuorumRequest { topics }).await?;
+        client::Error::check(response.error_code, response.error_message.as_ref())?;
+        let log = only(response.topics.into_iter().flat_map(|topic| topic.partitions))?;
+        client::Error::check(log.error_code, log.error_message.as_ref())?;
+        if log.high_watermark < 0 {
+            return Err(Error::Cluster("the quorum is electing a leader".to_owned()));
+        }
+        Ok(log.high_watermark)
+    }
+}
+
+fn only<T>(mut items: impl Iterator<Item = T>) -> Result<T> {
+    items.next().ok_or_else(|| Error::Cluster("the broker's response is empty".to_owned()))
+}
+
+impl Source for LiveCluster {
+    fn wall_ms(&self) -> i64 {
+        UNIX_EPOCH.elapsed().map_or(0, |since| since.as_millis() as i64)
+    }
+
+    fn monotonic_ms(&self) -> i64 {
+        self.started.elapsed().as_millis() as i64
+    }
+
+    async fn sleep(&self, ms: i64) {
+        tokio::time::sleep(Duration::from_millis(ms.max(0).cast_unsigned())).await;
+    }
+
+    async fn cluster_id(&self) -> Result<String> {
+        Ok(self.cluster.refresh(Some(&[])).await?.cluster_id.unwrap_or_default().to_string())
+    }
+
+    async fn metadata(&self) -> Result<MetadataImage> {
+        let unknown = |error| Error::Cluster(format!("the state of the metadata quorum is unknown: {error}"));
+        let last = self.metadata_high_watermark().await.map_err(unknown)? - 1;
+        let deadline = Instant::now() + METADATA_TIMEOUT;
+        while Instant::now() < deadline {
+            if let Some(snapshot) = (self.node_metadata)(last) {
+                return Ok(snapshot.image);
+            }
+            self.sleep(METADATA_BACKOFF_MS).await;
+        }
+        Err(Error::Cluster("this node's metadata lags behind the controller's".to_owned()))
+    }
+
+    async fn create_identity_topic(&self) -> Result<()> {
+        let topic = CreatableTopic {
+            name: Str::from_static(IDENTITY_TOPIC),
+            num_partitions: 1,
+            replication_factor: self.replication_factor,
+            ..Default::default()
+        };
+        let request = CreateTopicsRequest { topics: vec![topic], timeout_ms: 10_000, ..Default::default() };
+        let response = self.cluster.any().await?.call(&request).await?;
+        let created = only(response.topics.into_iter())?;
+        match client::Error::check(created.error_code, created.error_message.as_ref()) {
+            Err(error) if error.code() != Some(ErrorCode::TopicAlreadyExists) => {
+                Err(Error::Cluster(format!(
+                    "the topic {IDENTITY_TOPIC} cannot be created with the replicas of offsets.topic.replication.factor: \
+                 {error}"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    async fn offsets(&self, location: &Location) -> Result<Range<i64>> {
+        Ok(self.offset(location, EARLIEST).await?..self.offset(location, LATEST).await?)
+    }
+
+    async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, waits: bool) -> Result<Fetched> {
+        let partition = FetchPartition {
+            partition: location.id.0.partition,
+            current_leader_epoch: location.leader_epoch,
+            fetch_offset: offset,
+            last_fetched_epoch: last_epoch,
+            partition_max_bytes: FETCH_BYTES_MAX,
+            ..Default::default()
+        };
+        let topic_id = location.id.0.topic_id;
+        let request = FetchRequest {
+            max_wait_ms: if waits { FETCH_WAIT_MS } else { 0 },
+            min_bytes: i32::from(waits),
+            max_bytes: FETCH_BYTES_MAX,
+            topics: vec![FetchTopic { topic: location.topic.clone(), topic_id, partitions: vec![partition] }],
+            ..Default::default()
+        };
+        let response = self.leader(location).await?.call(&request).await?;
+        client::Error::check(response.error_code, None)?;
+        if response.responses.is_empty() && response.throttle_time_ms > 0 {
+            // A quota applies to the node's user. The next request waits until the throttle ends.
+            return Ok(Fetched::Batches {
+                bytes: Default::default(),
+                log_start_offset: -1,
+                high_watermark: -1,
+            });
+        }
+        let data = only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
+        if data.error_code == ErrorCode::OffsetOutOfRange.code() {
+            return Ok(Fetched::OutOfRange);
+        }
+        client::Error::check(data.error_code, None)?;
+        if data.diverging_epoch.end_offset >= 0 {
+            let diverging = data.diverging_epoch;
+            return Ok(Fetched::Diverged { epoch: diverging.epoch, end_offset: diverging.end_offset });
+        }
+        Ok(Fetched::Batches {
+            bytes: data.records.bytes().unwrap_or_default(),
+            log_start_offset: data.log_start_offset,
+            high_watermark: data.high_watermark,
+        })
+    }
+}

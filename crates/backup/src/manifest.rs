@@ -1,0 +1,153 @@
+//! The manifest of a backup: the cluster's metadata, and where the batches of each partition are.
+//!
+//! Invariant: manifest N names only objects that manifest N - 1 names, and objects with the number N.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+use types::{TopicIdPartition, Uuid};
+
+use crate::snapshot::Snapshot;
+
+/// The number of the backup that wrote a data object, and a random number.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct ObjectId(pub u64, pub u64);
+
+/// Consecutive batches of one partition, in a range of a data object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extent {
+    pub object: ObjectId,
+    pub position: u64,
+    pub size: u64,
+    /// The offset after the last batch, and the leader epoch of that batch.
+    pub end_offset: i64,
+    pub last_epoch: i32,
+}
+
+/// The batches of a partition from its log start offset on.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogCopy {
+    pub start_offset: i64,
+    pub extents: Vec<Extent>,
+    /// Compaction has removed records from this copy. The records that replace them lie below this offset, so the copy
+    /// is consistent only if it ends there or later.
+    pub consistent_from: i64,
+    /// When the copy was begun from the log start, and its size when it first reached the log end.
+    pub begun_ms: i64,
+    pub first_bytes: Option<u64>,
+}
+
+impl LogCopy {
+    pub fn end_offset(&self) -> i64 {
+        self.extents.last().map_or(self.start_offset, |extent| extent.end_offset)
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.extents.iter().fold(0, |sum, extent| sum.saturating_add(extent.size))
+    }
+
+    pub fn is_consistent(&self) -> bool {
+        self.end_offset() >= self.consistent_from
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PartitionBackup {
+    /// What a restore gives.
+    pub copy: LogCopy,
+    /// `copy` has all records that were acknowledged before this time. `None` if it has never reached the log end.
+    pub as_of_ms: Option<i64>,
+    /// A new copy that needs more than one backup interval. It replaces `copy` once it is at least as good.
+    pub draft: Option<LogCopy>,
+    /// Why `as_of_ms` is before the time of the backup.
+    pub problem: Option<String>,
+}
+
+impl PartitionBackup {
+    pub fn objects(&self) -> impl Iterator<Item = ObjectId> {
+        let copies = std::iter::once(&self.copy).chain(&self.draft);
+        copies.flat_map(|copy| &copy.extents).map(|extent| extent.object)
+    }
+}
+
+/// A topic id and a partition index, as the key of a JSON object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(into = "String", try_from = "String")]
+pub struct PartitionId(pub TopicIdPartition);
+
+impl PartitionId {
+    pub fn new(topic_id: Uuid, partition: i32) -> PartitionId {
+        PartitionId(TopicIdPartition { topic_id, partition })
+    }
+}
+
+impl From<PartitionId> for String {
+    fn from(PartitionId(id): PartitionId) -> String {
+        format!("{}:{}", id.topic_id, id.partition)
+    }
+}
+
+impl TryFrom<String> for PartitionId {
+    type Error = &'static str;
+
+    fn try_from(text: String) -> Result<PartitionId, &'static str> {
+        let parse =
+            |(topic, index): (&str, &str)| Some(PartitionId::new(topic.parse().ok()?, index.parse().ok()?));
+        text.split_once(':').and_then(parse).ok_or("expected a topic id and a partition")
+    }
+}
+
+pub type Partitions = BTreeMap<PartitionId, PartitionBackup>;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Summary {
+    pub number: u64,
+    /// Random. A stalled writer can create a manifest under the number of an expired one, but not with its id.
+    pub id: u64,
+    /// A complete backup has everything that was acknowledged before this time.
+    pub time_ms: i64,
+    pub topics: usize,
+    pub bytes: u64,
+    /// The partitions whose copy is older than `time_ms`.
+    pub partitions_behind: usize,
+}
+
+impl Summary {
+    pub fn is_complete(&self) -> bool {
+        self.partitions_behind == 0
+    }
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Manifest {
+    /// `Owner::id`.
+    pub(crate) owner: String,
+    pub summary: Summary,
+    /// The earlier backups that are kept, oldest first, with consecutive numbers.
+    pub(crate) earlier: Vec<Summary>,
+    pub(crate) metadata: Snapshot,
+    /// A partition that was created after the time of the backup has no entry.
+    pub(crate) partitions: Partitions,
+}
+
+impl Manifest {
+    /// The backups that were kept when this one was made, oldest first. The last one is this one.
+    pub fn kept(&self) -> impl DoubleEndedIterator<Item = &Summary> {
+        self.earlier.iter().chain([&self.summary])
+    }
+
+    /// A sentence about each partition whose copy is older than the backup.
+    pub fn problems(&self) -> impl Iterator<Item = String> {
+        self.partitions.iter().filter_map(|(id, backup)| {
+            let problem = backup.problem.as_ref()?;
+            Some(format!("{} ends at offset {}: {problem}", self.name_of(*id), backup.copy.end_offset()))
+        })
+    }
+
+    pub(crate) fn name_of(&self, PartitionId(id): PartitionId) -> String {
+        match self.metadata.image.topics.by_id(id.topic_id) {
+            Some(topic) => format!("{}-{}", topic.name, id.partition),
+            None => id.to_string(),
+        }
+    }
+}

@@ -1,0 +1,313 @@
+//! Random runs of the model, and cases in which an operator or a store does harm.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use platform::{FileSystem, MemoryFileSystem, Random};
+use storage::LogDirectory;
+use testkit::fuzzing::{each_seed, mutate};
+use types::{Offset, Uuid};
+
+use super::invariants::Checker;
+use super::world::{COMPACTED, INTERVAL_MS, NODES, Task, World, advance, block_on};
+use super::{PLANTED, Planted};
+use crate::manifest::Manifest;
+use crate::repository::{Repository, decode};
+use crate::restore::{Directories, Found, Options, Plan};
+use crate::{Error, keys};
+
+const STEP_MS: i64 = 4;
+const DAY_MS: i64 = 86_400_000;
+
+struct Run {
+    world: World,
+    random: Random,
+    /// The node, its writer, and the time until which that stalls. A node can have a former writer that still runs.
+    writers: Vec<(i32, Task, i64)>,
+    checker: Checker,
+}
+
+impl Run {
+    fn new(random: &mut Random) -> Run {
+        let world = World::new(random.fork());
+        let writers = (0..NODES).map(|node| (node, world.writer(node), 0)).collect();
+        Run { world, random: random.fork(), writers, checker: Checker::default() }
+    }
+
+    fn pass(&mut self, ms: i64) -> Result<(), String> {
+        for _ in 0..ms / STEP_MS {
+            self.world.0.borrow_mut().now_ms += STEP_MS;
+            self.change_logs();
+            if self.world.0.borrow().has_faults {
+                self.inject_fault();
+            }
+            let index = self.random.below(self.writers.len() as u64) as usize;
+            let (_, task, stalled_until_ms) = &mut self.writers[index];
+            if *stalled_until_ms <= self.world.0.borrow().now_ms {
+                advance(task);
+            }
+            self.checker.check(&self.world)?;
+        }
+        Ok(())
+    }
+
+    fn change_logs(&mut self) {
+        let random = &mut self.random;
+        let state = &mut *self.world.0.borrow_mut();
+        let index = random.below(state.topics.len() as u64) as usize;
+        let (name, partitions) = state.topics.values_mut().nth(index).unwrap();
+        let index = random.below(partitions.len() as u64) as usize;
+        let partition = &mut partitions[index];
+        match random.below(2000) {
+            0..200 => partition.append(state.now_ms, random),
+            200..212 if *name == COMPACTED => partition.compact(false),
+            200..203 => partition.delete_before(random.below(partition.end_offset() as u64 + 1) as i64),
+            212..216 if state.has_faults => partition.elect(random.below(NODES as u64 + 1) as i32 - 1),
+            216..218 if state.has_faults => partition.lose(random.below(12)),
+            218..260 if partition.leader < 0 => partition.elect(0),
+            _ => {}
+        }
+    }
+
+    fn inject_fault(&mut self) {
+        let index = self.random.below(self.writers.len() as u64) as usize;
+        let node = self.writers[index].0;
+        let now_ms = self.world.0.borrow().now_ms;
+        match self.random.below(6000) {
+            0..3 => self.writers[index] = (node, self.world.writer(node), 0),
+            3..6 if self.writers.len() < 4 => {
+                self.writers[index].2 = now_ms + self.random.below(20 * INTERVAL_MS as u64) as i64;
+                self.writers.push((node, self.world.writer(node), 0));
+            }
+            6 => self.long_outage(),
+            7 => {
+                let state = &mut *self.world.0.borrow_mut();
+                let plain = state.topics.extract_if(.., |_, (name, _)| *name == "plain");
+                state.deleted_topics.extend(plain);
+                state.create_topic("plain", 3);
+            }
+            8..20 => {
+                let state = &mut *self.world.0.borrow_mut();
+                if !state.late_writes.is_empty() {
+                    let write = state
+                        .late_writes
+                        .swap_remove(self.random.below(state.late_writes.len() as u64) as usize);
+                    state.write(write);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// The cleaner removes tombstones that no backup has seen.
+    fn long_outage(&mut self) {
+        self.writers = (0..NODES).map(|node| (node, self.world.writer(node), 0)).collect();
+        let state = &mut *self.world.0.borrow_mut();
+        for (_, partitions) in state.topics.values_mut().filter(|(name, _)| *name == COMPACTED) {
+            for partition in partitions {
+                for _ in 0..10 {
+                    partition.append(state.now_ms, &mut self.random);
+                }
+                partition.compact(true);
+            }
+        }
+        state.now_ms += 2 * DAY_MS;
+    }
+
+    /// Runs until a backup that begins from now on is complete.
+    fn complete_backup(&mut self) -> Result<Arc<Manifest>, String> {
+        let now_ms = self.world.0.borrow().now_ms;
+        for _ in 0..1000 {
+            self.pass(INTERVAL_MS / 10)?;
+            let newest = self.checker.newest.clone();
+            if let Some(newest) =
+                newest.filter(|one| one.summary.is_complete() && one.summary.time_ms >= now_ms)
+            {
+                return Ok(newest);
+            }
+        }
+        Err(format!("no complete backup: {:?}", self.failures().last()))
+    }
+
+    fn failures(&self) -> Vec<String> {
+        self.world.0.borrow().statuses.iter().flat_map(|status| status.failures.clone()).collect()
+    }
+
+    /// Goes on after the bucket was changed from outside.
+    fn restart_checker(&mut self) {
+        self.checker = Checker::default();
+    }
+
+    fn pass_unchecked(&mut self, ms: i64) {
+        for _ in 0..ms / STEP_MS {
+            self.world.0.borrow_mut().now_ms += STEP_MS;
+            for (_, task, _) in &mut self.writers {
+                advance(task);
+            }
+        }
+    }
+}
+
+fn run_with_faults(random: &mut Random) -> Result<(), String> {
+    let mut run = Run::new(random);
+    run.world.0.borrow_mut().has_faults = true;
+    run.pass(40 * INTERVAL_MS)?;
+    run.world.0.borrow_mut().has_faults = false;
+    let first = run.complete_backup()?.summary.number;
+    while run.complete_backup()?.kept().any(|kept| kept.number <= first) {}
+    // Nothing stays forever, also not what failed rounds have left. The next round begins with a sweep.
+    let named = run.checker.needed_keys();
+    run.complete_backup()?;
+    let state = run.world.0.borrow();
+    match state
+        .objects
+        .keys()
+        .find(|key| keys::number_of(key).is_some_and(|number| number < first) && !named.contains(*key))
+    {
+        Some(key) if run.writers.iter().all(|(.., until_ms)| *until_ms == 0) => {
+            Err(format!("{key} is never deleted"))
+        }
+        _ => Ok(()),
+    }
+}
+
+#[test]
+fn fuzz_every_kept_backup_is_a_restorable_prefix() {
+    each_seed(4, |random| run_with_faults(random).unwrap());
+}
+
+#[test]
+fn the_model_finds_planted_bugs() {
+    for (bug, symptom) in [
+        (Planted::GapsIgnored, "is no prefix"),
+        (Planted::OnlyNewestSpared, "a kept backup needs"),
+        (Planted::DivergenceIgnored, "is no prefix"),
+    ] {
+        PLANTED.set(Some(bug));
+        let found = (0..50).find_map(|seed| run_with_faults(&mut Random::new(seed)).err());
+        assert!(found.as_ref().is_some_and(|problem| problem.contains(symptom)), "{bug:?}: {found:?}");
+    }
+}
+
+#[test]
+fn another_cluster_with_the_same_id_changes_nothing() {
+    let mut run = Run::new(&mut Random::new(1));
+    run.complete_backup().unwrap();
+    let before = run.world.0.borrow().objects.clone();
+    run.world.0.borrow_mut().identity = Uuid([8; 16]);
+    run.writers = vec![(0, run.world.writer(0), 0)];
+    run.pass(10 * INTERVAL_MS).unwrap();
+    assert_eq!(run.world.0.borrow().objects, before);
+    assert!(run.failures().last().unwrap().contains("belong to an earlier cluster with the same id"));
+    assert_eq!(run.world.0.borrow().statuses.last().unwrap().newest, None);
+}
+
+#[test]
+fn a_store_that_ignores_conditions_is_refused() {
+    let mut run = Run::new(&mut Random::new(2));
+    run.world.0.borrow_mut().ignores_conditions = true;
+    run.pass(3 * INTERVAL_MS).unwrap();
+    assert_eq!(run.world.0.borrow().objects.keys().collect::<Vec<_>>(), [keys::CONDITION_CHECK]);
+    assert!(run.failures()[0].contains("ignores conditional writes"));
+}
+
+#[test]
+fn lost_manifests_do_not_empty_the_bucket() {
+    let mut run = Run::new(&mut Random::new(3));
+    while run.complete_backup().unwrap().summary.number < 4 {}
+    run.world.0.borrow_mut().objects.retain(|key, _| !key.starts_with(keys::BACKUPS));
+    run.writers = vec![(0, run.world.writer(0), 0)];
+    let before = run.world.0.borrow().objects.clone();
+    run.pass_unchecked(20 * INTERVAL_MS);
+    assert!(before.keys().all(|key| run.world.0.borrow().objects.contains_key(key)));
+    assert!(run.failures().last().unwrap().contains("none of their manifests"));
+    assert_eq!(run.world.0.borrow().statuses.last().unwrap().newest, None);
+}
+
+#[test]
+fn objects_that_a_lifecycle_rule_has_deleted_are_copied_again() {
+    let mut run = Run::new(&mut Random::new(4));
+    while run.complete_backup().unwrap().summary.number < 3 {}
+    run.world.0.borrow_mut().objects.retain(|key, _| !key.starts_with(keys::DATA));
+    run.pass_unchecked(4 * INTERVAL_MS);
+    assert!(run.failures().iter().any(|failure| failure.contains("lifecycle rule")));
+    run.restart_checker();
+    assert!(run.complete_backup().unwrap().summary.bytes > 0);
+}
+
+#[test]
+fn a_partition_without_a_leader_holds_up_no_other() {
+    let mut run = Run::new(&mut Random::new(5));
+    let complete = run.complete_backup().unwrap().summary;
+    run.world.0.borrow_mut().topics.values_mut().find(|(name, _)| *name == "plain").unwrap().1[0].elect(-1);
+    run.pass_unchecked(20 * INTERVAL_MS);
+    let newest = block_on(Repository { bucket: run.world.clone(), key: None }.backup(None)).unwrap();
+    assert!(newest.summary.number > complete.number + 3);
+    assert_eq!(newest.summary.partitions_behind, 1);
+    assert!(newest.kept().any(|kept| *kept == complete), "the last complete backup does not expire");
+    assert_eq!(
+        run.world.0.borrow().statuses.last().unwrap().newest.unwrap().complete_ms,
+        Some(complete.time_ms)
+    );
+    assert!(run.failures().last().unwrap().contains("the partition has no leader"));
+}
+
+#[test]
+fn a_restore_continues_after_failures_and_refuses_other_data() {
+    let mut run = Run::new(&mut Random::new(6));
+    run.pass(15 * INTERVAL_MS).unwrap();
+    let manifest = run.complete_backup().unwrap();
+    let options = |id: &str| Options { brokers: vec![id.parse().unwrap()], ..Options::default() };
+    let plan = Plan::new(Arc::clone(&manifest), options("1")).unwrap();
+    let file_system: Arc<dyn FileSystem> = Arc::new(MemoryFileSystem::new(0));
+    let all = vec!["/a".into(), "/b".into()];
+    let directories = Directories {
+        file_system,
+        for_logs: all.clone(),
+        all,
+        node_id: 1,
+        node_properties: Default::default(),
+    };
+    let repository = Repository { bucket: run.world.clone(), key: None };
+    let restore = |format| block_on(directories.restore(&repository, &plan, &|_| {}, || format));
+    let last =
+        plan.partitions.values().filter_map(|planned| planned.copy.extents.last()).next_back().unwrap();
+    let key = keys::data(last.object);
+    let hidden = run.world.0.borrow_mut().objects.remove(&key).unwrap();
+    assert_eq!(restore(Ok(())), Err(Error::damaged(&key, "is missing")));
+    assert_eq!(directories.inspect(&plan), Ok(Found::Interrupted));
+    assert!(directories.inspect(&Plan::new(manifest, options("1:a")).unwrap()).is_err());
+    run.world.0.borrow_mut().objects.insert(key, hidden);
+    assert!(restore(Err(Error::Disk(String::new()))).is_err());
+    // Finished logs are not downloaded again.
+    run.world.0.borrow_mut().objects.clear();
+    restore(Ok(())).unwrap();
+    for (path, replicas) in ["/a", "/b"].into_iter().zip(directories.replicas(&plan)) {
+        let directory = LogDirectory::open(Arc::clone(&directories.file_system), Path::new(path)).unwrap();
+        let checkpoints = directory.read_checkpoints().unwrap();
+        let found = directory.partitions().unwrap();
+        assert_eq!(found.len(), replicas.len());
+        for one in found {
+            let log = directory.open_log(&one, Arc::default(), &checkpoints, false, 0).unwrap().0;
+            let expected = plan.partitions[&one.partition].offsets();
+            assert_eq!(log.start_offset().0..log.end_offset().0, expected);
+            assert_eq!(checkpoints.high_watermarks[&one.partition], Offset(expected.end));
+        }
+    }
+}
+
+#[test]
+fn fuzz_a_damaged_manifest_is_an_error() {
+    let manifest = Run::new(&mut Random::new(7)).complete_backup().unwrap();
+    let json = serde_json::to_vec(&*manifest).unwrap();
+    each_seed(50, |random| {
+        let compressed = zstd::bulk::compress(&mutate(&json, random), 1).unwrap();
+        if let Ok(manifest) = decode::<Manifest>("key", &compressed) {
+            let _ = Plan::new(
+                Arc::new(manifest),
+                Options { brokers: vec!["1".parse().unwrap()], ..Options::default() },
+            );
+        }
+        let _ = decode::<Manifest>("key", &mutate(&compressed, random));
+    });
+}

@@ -1,0 +1,271 @@
+//! The simulated bucket, cluster and clock, and the scheduler of the writers.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::ops::Range;
+use std::pin::{Pin, pin};
+use std::rc::Rc;
+use std::task::{Context, Poll, Waker};
+
+use bytes::Bytes;
+use metadata::controller::bootstrap_records;
+use metadata::features::MetadataVersion;
+use metadata::image::MetadataImage;
+use platform::Random;
+use protocol::records::metadata::{ConfigRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord};
+use types::Uuid;
+
+use super::partition::Partition;
+use crate::error::{Error, Result};
+use crate::snapshot::IDENTITY_TOPIC;
+use crate::source::{Fetched, Location, Source};
+use crate::{Bucket, Settings, Status, WritableBucket, Writer};
+
+pub const NODES: i32 = 2;
+pub const INTERVAL_MS: i64 = 1000;
+pub const COMPACTED: &str = "compacted";
+
+pub struct State {
+    pub random: Random,
+    pub now_ms: i64,
+    pub has_faults: bool,
+    pub ignores_conditions: bool,
+    pub identity: Uuid,
+    pub objects: BTreeMap<String, Bytes>,
+    /// Writes that have timed out, and may still land. The flag means conditional.
+    pub late_writes: Vec<(String, Option<Bytes>, bool)>,
+    pub topics: BTreeMap<Uuid, (&'static str, Vec<Partition>)>,
+    pub deleted_topics: BTreeMap<Uuid, (&'static str, Vec<Partition>)>,
+    pub statuses: Vec<Status>,
+}
+
+#[derive(Clone)]
+pub struct World(pub Rc<RefCell<State>>);
+
+pub type Task = Pin<Box<dyn Future<Output = ()>>>;
+
+impl State {
+    pub fn create_topic(&mut self, name: &'static str, partitions: i32) {
+        let partition = |index| Partition::led_by(index % NODES);
+        self.topics.insert(self.random.uuid(), (name, (0..partitions).map(partition).collect()));
+    }
+
+    /// Returns false if the condition has failed.
+    pub fn write(&mut self, (key, bytes, is_conditional): (String, Option<Bytes>, bool)) -> bool {
+        if is_conditional && !self.ignores_conditions && self.objects.contains_key(&key) {
+            return false;
+        }
+        match bytes {
+            Some(bytes) => self.objects.insert(key, bytes),
+            None => self.objects.remove(&key),
+        };
+        true
+    }
+
+    fn fails(&mut self, one_in: u64) -> bool {
+        self.has_faults && self.random.one_in(one_in)
+    }
+
+    fn partition(&mut self, location: &Location) -> Result<&Partition> {
+        let fails = self.fails(60);
+        let topic = self.topics.get(&location.id.0.topic_id);
+        let found = topic.map(|(_, partitions)| &partitions[location.id.0.partition as usize]);
+        let found = found.filter(|partition| partition.epoch == location.leader_epoch && !fails);
+        found.ok_or_else(|| Error::Cluster("not the leader".to_owned()))
+    }
+}
+
+impl World {
+    pub fn new(random: Random) -> World {
+        let mut state = State {
+            random,
+            now_ms: 1_000_000,
+            has_faults: false,
+            ignores_conditions: false,
+            identity: Uuid([7; 16]),
+            objects: BTreeMap::new(),
+            late_writes: Vec::new(),
+            topics: BTreeMap::new(),
+            deleted_topics: BTreeMap::new(),
+            statuses: Vec::new(),
+        };
+        for (name, partitions) in [("plain", 3), (COMPACTED, 2), ("_schemas", 1)] {
+            state.create_topic(name, partitions);
+        }
+        World(Rc::new(RefCell::new(state)))
+    }
+
+    pub fn writer(&self, node_id: i32) -> Task {
+        let settings = Settings {
+            node_id,
+            node_properties: Default::default(),
+            interval_ms: INTERVAL_MS,
+            retention_ms: 4 * INTERVAL_MS,
+            object_bytes: 2000,
+        };
+        let random = self.0.borrow_mut().random.fork();
+        let mut writer = Writer::new(self.clone(), self.clone(), None, settings, random);
+        let world = self.clone();
+        Box::pin(async move {
+            loop {
+                writer.turn(|status| world.0.borrow_mut().statuses.push(status)).await;
+            }
+        })
+    }
+
+    async fn read<T>(&self, read: impl FnOnce(&mut State) -> T) -> Result<T> {
+        pause().await;
+        let outcome = read(&mut self.0.borrow_mut());
+        pause().await;
+        if self.0.borrow_mut().fails(100) { Err(Error::Store("timeout".to_owned())) } else { Ok(outcome) }
+    }
+
+    async fn write(&self, key: &str, bytes: Option<Bytes>, is_conditional: bool) -> Result<bool> {
+        let write = (key.to_owned(), bytes, is_conditional);
+        let written = self.read(|state| {
+            if state.fails(40) {
+                state.late_writes.push(write);
+                return Err(Error::Store("timeout".to_owned()));
+            }
+            let is_written = state.write(write);
+            // A retry can conflict with its own first attempt.
+            Ok(is_written && !(is_conditional && state.fails(20)))
+        });
+        written.await?
+    }
+}
+
+/// Lets the scheduler run something else.
+async fn pause() {
+    let mut has_paused = false;
+    let poll = |context: &mut Context<'_>| {
+        context.waker().wake_by_ref();
+        if std::mem::replace(&mut has_paused, true) { Poll::Ready(()) } else { Poll::Pending }
+    };
+    poll_fn(poll).await;
+}
+
+pub fn advance(task: &mut Task) {
+    let _ = task.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+}
+
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
+    let mut future = pin!(future);
+    loop {
+        if let Poll::Ready(outcome) = future.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
+            return outcome;
+        }
+    }
+}
+
+impl Bucket for World {
+    fn url(&self) -> String {
+        "model://".to_owned()
+    }
+
+    async fn get(&self, key: &str, range: Option<Range<u64>>) -> Result<Option<Bytes>> {
+        let part = |bytes: &Bytes| {
+            range.map_or(bytes.clone(), |range| bytes.slice(range.start as usize..range.end as usize))
+        };
+        self.read(|state| state.objects.get(key).map(part)).await
+    }
+
+    async fn list(&self, directory: &str, after: &str) -> Result<Vec<String>> {
+        let is_wanted = |key: &&String| key.starts_with(directory) && key.as_str() > after;
+        self.read(|state| state.objects.keys().filter(is_wanted).cloned().collect()).await
+    }
+}
+
+impl WritableBucket for World {
+    async fn put(&self, key: &str, bytes: Bytes) -> Result<()> {
+        self.write(key, Some(bytes), false).await.map(drop)
+    }
+
+    async fn create(&self, key: &str, bytes: Bytes) -> Result<bool> {
+        self.write(key, Some(bytes), true).await
+    }
+
+    async fn delete(&self, keys: Vec<String>) -> Result<()> {
+        for key in keys {
+            self.write(&key, None, false).await?;
+        }
+        Ok(())
+    }
+}
+
+impl Source for World {
+    fn wall_ms(&self) -> i64 {
+        self.0.borrow().now_ms
+    }
+
+    fn monotonic_ms(&self) -> i64 {
+        self.wall_ms()
+    }
+
+    async fn sleep(&self, ms: i64) {
+        let end_ms = self.wall_ms() + ms;
+        while self.wall_ms() < end_ms {
+            pause().await;
+        }
+    }
+
+    async fn cluster_id(&self) -> Result<String> {
+        Ok("model".to_owned())
+    }
+
+    async fn metadata(&self) -> Result<MetadataImage> {
+        self.read(|state| {
+            let mut records = bootstrap_records(MetadataVersion::LATEST_PRODUCTION);
+            let broker =
+                |broker_id| RegisterBrokerRecord { broker_id, fenced: false, ..Default::default() }.into();
+            records.extend((0..NODES).map(broker).collect::<Vec<_>>());
+            records.push(TopicRecord { name: IDENTITY_TOPIC.into(), topic_id: state.identity }.into());
+            for (topic_id, (name, partitions)) in &state.topics {
+                records.push(TopicRecord { name: (*name).into(), topic_id: *topic_id }.into());
+                for (partition_id, partition) in (0..).zip(partitions) {
+                    let record = PartitionRecord {
+                        partition_id,
+                        topic_id: *topic_id,
+                        replicas: (0..NODES).collect(),
+                        leader: partition.leader,
+                        leader_epoch: partition.epoch,
+                        ..Default::default()
+                    };
+                    records.push(record.into());
+                }
+            }
+            let value = Some("compact".into());
+            records.push(
+                ConfigRecord {
+                    resource_type: 2,
+                    resource_name: COMPACTED.into(),
+                    name: "cleanup.policy".into(),
+                    value,
+                }
+                .into(),
+            );
+            MetadataImage::from_snapshot(&records, 0).unwrap()
+        })
+        .await
+    }
+
+    async fn create_identity_topic(&self) -> Result<()> {
+        unreachable!("the model's metadata has the topic")
+    }
+
+    async fn offsets(&self, location: &Location) -> Result<Range<i64>> {
+        self.read(|state| {
+            state.partition(location).map(|partition| partition.start_offset..partition.end_offset())
+        })
+        .await?
+    }
+
+    async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, _: bool) -> Result<Fetched> {
+        let fetch = |state: &mut State| {
+            let count = 1 + state.random.below(6) as usize;
+            state.partition(location).map(|partition| partition.fetch(offset, last_epoch, count))
+        };
+        self.read(fetch).await?
+    }
+}

@@ -1,0 +1,52 @@
+//! What a writer needs from the cluster and from the clock. The model test has its own implementation.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use metadata::image::MetadataImage;
+use protocol::Str;
+
+use crate::error::Result;
+use crate::manifest::PartitionId;
+
+/// A partition with its leader.
+#[derive(Clone, Debug)]
+pub struct Location {
+    pub id: PartitionId,
+    pub topic: Str,
+    pub leader: i32,
+    pub leader_epoch: i32,
+    pub is_compacted: bool,
+}
+
+pub enum Fetched {
+    /// The last batch may be incomplete.
+    Batches {
+        bytes: Bytes,
+        log_start_offset: i64,
+        high_watermark: i64,
+    },
+    /// The leader's log differs from the copy after this epoch and offset, because of an unclean election.
+    Diverged {
+        epoch: i32,
+        end_offset: i64,
+    },
+    OutOfRange,
+}
+
+#[allow(async_fn_in_trait)]
+pub trait Source {
+    fn wall_ms(&self) -> i64;
+    fn monotonic_ms(&self) -> i64;
+    async fn sleep(&self, ms: i64);
+    async fn cluster_id(&self) -> Result<String>;
+    /// Has every change that was committed before the call. So a node that is cut off cannot save stale metadata.
+    async fn metadata(&self) -> Result<MetadataImage>;
+    /// Succeeds if the topic exists.
+    async fn create_identity_topic(&self) -> Result<()>;
+    /// From the log start offset to the high watermark.
+    async fn offsets(&self, location: &Location) -> Result<Range<i64>>;
+    /// Reads below the high watermark. `last_epoch` is the leader epoch of the batch before `offset`, or -1.
+    /// With `waits`, records are known to exist, and the broker may take a moment to get them.
+    async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, waits: bool) -> Result<Fetched>;
+}

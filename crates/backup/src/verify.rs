@@ -1,0 +1,83 @@
+//! Reads the batches of a backup back, for a restore or to verify them.
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use records::Batches;
+
+use crate::bucket::Bucket;
+use crate::error::{Error, Result};
+use crate::keys;
+use crate::manifest::{Extent, LogCopy, Manifest};
+use crate::repository::Repository;
+
+/// Memory is the product of both and the size of an object.
+pub(crate) const PARALLEL_PARTITIONS: usize = 4;
+const PARALLEL_EXTENTS: usize = 3;
+
+#[derive(Debug, Default)]
+pub struct Verified {
+    pub partitions: usize,
+    /// Transaction markers do not count.
+    pub records: u64,
+    /// The first error of each partition that cannot be restored.
+    pub damages: Vec<String>,
+}
+
+/// Reads every byte that a restore would read. `progress` gets the size of each piece.
+pub async fn verify<B: Bucket>(
+    repository: &Repository<B>,
+    manifest: &Manifest,
+    progress: &dyn Fn(u64),
+) -> Result<Verified> {
+    let counts = stream::iter(&manifest.partitions).map(|(id, backup)| async move {
+        let count = read(repository, &backup.copy).try_fold(0, |records, (extent, bytes)| async move {
+            progress(extent.size);
+            let data = Batches::new(&bytes).flatten().filter(|batch| !batch.is_control());
+            Ok(records + data.map(|batch| u64::from(batch.record_count().unsigned_abs())).sum::<u64>())
+        });
+        (*id, count.await)
+    });
+    let mut counts = counts.buffered(PARALLEL_PARTITIONS);
+    let mut verified = Verified { partitions: manifest.partitions.len(), ..Verified::default() };
+    while let Some((id, count)) = counts.next().await {
+        match count {
+            Ok(records) => verified.records += records,
+            Err(error @ Error::Damaged { .. }) => {
+                verified.damages.push(format!("{}: {error}", manifest.name_of(id)))
+            }
+            Err(error) => return Err(error),
+        }
+    }
+    Ok(verified)
+}
+
+/// The extents of a copy in order, each with its checked batches.
+pub(crate) fn read<'a, B: Bucket>(
+    repository: &'a Repository<B>,
+    copy: &'a LogCopy,
+) -> impl Stream<Item = Result<(&'a Extent, Bytes)>> {
+    let starts = std::iter::once(0).chain(copy.extents.iter().map(|extent| extent.end_offset));
+    let reads = stream::iter(copy.extents.iter().zip(starts)).map(move |(extent, start)| async move {
+        let bytes = repository.batches(extent).await?;
+        check(&bytes, start, extent.end_offset)
+            .map_err(|problem| Error::damaged(&keys::data(extent.object), problem))?;
+        Ok((extent, bytes))
+    });
+    reads.buffered(PARALLEL_EXTENTS)
+}
+
+fn check(bytes: &[u8], mut next: i64, end: i64) -> std::result::Result<(), String> {
+    let mut batches = Batches::new(bytes);
+    for batch in &mut batches {
+        let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch));
+        let batch = batch.map_err(|error| format!("has an invalid batch after offset {next}: {error}"))?;
+        if batch.base_offset().0 < next {
+            return Err(format!("has offset {} out of order", batch.base_offset()));
+        }
+        next = batch.next_offset().0;
+    }
+    if next != end || !batches.rest().is_empty() {
+        return Err(format!("ends at offset {next} instead of {end}"));
+    }
+    Ok(())
+}

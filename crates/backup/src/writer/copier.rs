@@ -1,0 +1,262 @@
+//! Brings the copy of one partition up to date, from where the last backup ends.
+//!
+//! A copy is begun again from the log start if it cannot be continued safely: retention has overtaken it, or the
+//! cleaner has removed records that it has not seen, which may include a tombstone or a transaction's marker.
+
+use records::{Batch, Batches};
+
+use super::Settings;
+use super::packer::Packer;
+use crate::error::{Error, Result};
+use crate::manifest::{Extent, LogCopy, PartitionBackup};
+use crate::source::{Fetched, Location, Source};
+
+/// This many small extents in a row are read from the log again as one, so that a manifest stays small.
+const MERGE_COUNT: usize = 16;
+/// The default of `delete.retention.ms`. A copy that takes longer can miss a tombstone, as any consumer can.
+const DRAFT_AGE_MAX_MS: i64 = 86_400_000;
+const UNFINISHED: &str = "the copy has not reached the end of the log yet";
+const RESTARTS_MAX: u32 = 4;
+const STALL_TIMEOUT_MS: i64 = 30_000;
+const STALL_BACKOFF_MS: i64 = 20;
+
+pub struct Copier<'a, S> {
+    pub source: &'a S,
+    pub settings: &'a Settings,
+    pub packer: Packer<'a>,
+    /// The time of the backup.
+    pub time_ms: i64,
+    /// After this monotonic time, each partition gets at most one more fetch. The next backup continues from there.
+    pub deadline_ms: i64,
+}
+
+/// A copy while it grows. The packer has its batches from the last extent to `offset`.
+struct Progress {
+    copy: LogCopy,
+    offset: i64,
+    last_epoch: i32,
+    /// False if the copy continues one that was finished earlier.
+    may_have_gaps: bool,
+}
+
+enum Ending {
+    CaughtUp,
+    OutOfTime,
+    /// The copy has to begin again at the log start.
+    Restart,
+}
+
+impl<S: Source> Copier<'_, S> {
+    pub async fn copy(&mut self, location: &Location, base: &PartitionBackup) -> Result<PartitionBackup> {
+        let copied = self.try_copy(location, base).await;
+        self.packer.discard();
+        copied
+    }
+
+    async fn try_copy(&mut self, location: &Location, base: &PartitionBackup) -> Result<PartitionBackup> {
+        if location.leader < 0 {
+            return Err(Error::Cluster("the partition has no leader".to_owned()));
+        }
+        // The other nodes would end the round, and all that this node has copied would be lost.
+        if self.source.monotonic_ms() >= self.deadline_ms + self.settings.overtime_ms() {
+            return Ok(PartitionBackup { problem: Some(UNFINISHED.to_owned()), ..base.clone() });
+        }
+        let mut continued = self.continuation(location, base);
+        for _ in 0..RESTARTS_MAX {
+            let log = self.source.offsets(location).await?;
+            let usable = continued
+                .take()
+                .filter(|progress| progress.offset >= log.start && progress.copy.consistent_from <= log.end);
+            let mut progress = usable.unwrap_or_else(|| {
+                let copy = LogCopy { start_offset: log.start, begun_ms: self.time_ms, ..LogCopy::default() };
+                Progress::after(copy, true)
+            });
+            // A merge is finished in any case, or a slow backup would lose ground.
+            let floor = if progress.may_have_gaps { 0 } else { base.copy.end_offset() };
+            match self.extend(location, &mut progress, floor, log.end).await? {
+                Ending::Restart => self.packer.discard(),
+                ending => return Ok(self.finish(progress, matches!(ending, Ending::CaughtUp), base)),
+            }
+        }
+        Err(Error::Cluster("retention deletes its records faster than they can be copied".to_owned()))
+    }
+
+    /// What remains of the last backup. `None` if the copy begins at the log start.
+    fn continuation(&self, location: &Location, base: &PartitionBackup) -> Option<Progress> {
+        if let Some(draft) = &base.draft {
+            let is_old = self.source.wall_ms().saturating_sub(draft.begun_ms) > DRAFT_AGE_MAX_MS;
+            let is_useless = draft.extents.is_empty() || location.is_compacted && is_old;
+            return (!is_useless).then(|| Progress::after(draft.clone(), true));
+        }
+        let mut copy = base.copy.clone();
+        // The bucket would keep every old value of a compacted topic, also those that a tombstone was meant to erase.
+        let bytes_max = copy.first_bytes.map_or(u64::MAX, |first| first.saturating_mul(2));
+        let has_doubled = copy.bytes() > bytes_max.max(self.settings.small_extent_bytes());
+        let is_old = self.time_ms.saturating_sub(copy.begun_ms) > self.settings.retention_ms;
+        if location.is_compacted && (has_doubled || is_old) {
+            return None;
+        }
+        copy.extents.truncate(first_to_merge(&copy.extents, self.settings.small_extent_bytes()));
+        (!copy.extents.is_empty()).then(|| Progress::after(copy, false))
+    }
+
+    /// Fetches up to `target`, or until the deadline if `floor` is reached.
+    async fn extend(
+        &mut self,
+        location: &Location,
+        progress: &mut Progress,
+        floor: i64,
+        target: i64,
+    ) -> Result<Ending> {
+        let mut stalls_at_ms = self.source.monotonic_ms() + STALL_TIMEOUT_MS;
+        loop {
+            let offset = progress.offset;
+            let waits = offset < target.max(progress.copy.consistent_from);
+            match self.source.fetch(location, offset, progress.last_epoch, waits).await? {
+                Fetched::OutOfRange => return Ok(Ending::Restart),
+                Fetched::Diverged { epoch, end_offset } => {
+                    tracing::warn!(
+                        "{}-{} has lost its records from offset {end_offset} on. Only earlier backups still have them",
+                        location.topic,
+                        location.id.0.partition
+                    );
+                    self.packer.discard();
+                    if !progress.truncate(epoch, end_offset) {
+                        return Ok(Ending::Restart);
+                    }
+                    continue;
+                }
+                Fetched::Batches { bytes, log_start_offset, high_watermark } => {
+                    progress.copy.start_offset = progress.copy.start_offset.max(log_start_offset);
+                    if !self.append(progress, &bytes, high_watermark).await? {
+                        return Ok(Ending::Restart);
+                    }
+                }
+            }
+            let now_ms = self.source.monotonic_ms();
+            if progress.offset >= target.max(progress.copy.consistent_from) {
+                return Ok(Ending::CaughtUp);
+            } else if progress.offset > offset {
+                if now_ms >= self.deadline_ms && progress.offset >= floor {
+                    return Ok(Ending::OutOfTime);
+                }
+                stalls_at_ms = now_ms + STALL_TIMEOUT_MS;
+            } else if now_ms >= stalls_at_ms.min(self.deadline_ms + self.settings.grace_ms()) {
+                return Err(Error::Cluster(format!("its leader returns no records at offset {offset}")));
+            } else {
+                self.source.sleep(STALL_BACKOFF_MS).await;
+            }
+        }
+    }
+
+    /// Returns false if the batches cannot continue the copy.
+    async fn append(&mut self, progress: &mut Progress, bytes: &[u8], high_watermark: i64) -> Result<bool> {
+        for batch in Batches::new(bytes) {
+            let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch));
+            let offset = progress.offset;
+            let batch = batch.map_err(|error| {
+                Error::Cluster(format!("the batch at offset {offset} is damaged: {error}"))
+            })?;
+            // Only the first batch of a log may begin before the requested offset.
+            if batch.next_offset().0 <= offset || batch.base_offset().0 < offset && progress.last_epoch >= 0 {
+                return Ok(false);
+            }
+            if has_gap(&batch, offset) {
+                if !progress.may_have_gaps {
+                    return Ok(false);
+                }
+                progress.copy.consistent_from = progress.copy.consistent_from.max(high_watermark);
+            }
+            self.packer.append(batch.bytes());
+            progress.offset = batch.next_offset().0;
+            progress.last_epoch = batch.leader_epoch().0;
+            if self.packer.is_full() {
+                progress.copy.extents.extend(self.packer.end_extent(progress.offset, progress.last_epoch));
+                self.packer.end_object().await;
+            }
+        }
+        Ok(true)
+    }
+
+    fn finish(&mut self, progress: Progress, is_caught_up: bool, base: &PartitionBackup) -> PartitionBackup {
+        let mut copy = progress.copy;
+        copy.extents.extend(self.packer.end_extent(progress.offset, progress.last_epoch));
+        copy.extents.retain(|extent| extent.end_offset > copy.start_offset);
+        if is_caught_up {
+            let bytes = copy.bytes();
+            copy.first_bytes.get_or_insert(bytes);
+            return PartitionBackup { copy, as_of_ms: Some(self.time_ms), draft: None, problem: None };
+        }
+        let problem = Some(UNFINISHED.to_owned());
+        let as_of_ms = base.as_of_ms;
+        if copy.is_consistent() && copy.end_offset() >= base.copy.end_offset() {
+            return PartitionBackup { copy, as_of_ms, draft: None, problem };
+        }
+        PartitionBackup { copy: base.copy.clone(), as_of_ms, draft: Some(copy), problem }
+    }
+}
+
+impl Progress {
+    fn after(copy: LogCopy, may_have_gaps: bool) -> Progress {
+        let last_epoch = copy.extents.last().map_or(-1, |extent| extent.last_epoch);
+        Progress { offset: copy.end_offset(), last_epoch, copy, may_have_gaps }
+    }
+
+    /// Drops what the leader does not have. Returns false if the rest is of no use.
+    fn truncate(&mut self, epoch: i32, end_offset: i64) -> bool {
+        let before = self.offset;
+        let mut copy = std::mem::take(&mut self.copy);
+        copy.extents.retain(|extent| extent.end_offset <= end_offset && extent.last_epoch <= epoch);
+        *self = Progress::after(copy, self.may_have_gaps);
+        !self.copy.extents.is_empty() && self.copy.is_consistent() && self.offset < before
+    }
+}
+
+/// Whether the cleaner has removed records of the batch, or between `offset` and the batch.
+fn has_gap(batch: &Batch<'_>, offset: i64) -> bool {
+    #[cfg(test)]
+    if crate::model::is_planted(crate::model::Planted::GapsIgnored) {
+        return false;
+    }
+    batch.base_offset().0 > offset || batch.record_count() <= batch.last_offset_delta()
+}
+
+/// The index from which the extents are merged, or their number. An extent is merged only into one of at least four
+/// times its size, so each byte is written only a few times.
+fn first_to_merge(extents: &[Extent], small_bytes: u64) -> usize {
+    let mut first = extents.len();
+    let mut bytes = 0;
+    for (index, extent) in
+        extents.iter().enumerate().rev().take_while(|(_, extent)| extent.size < small_bytes)
+    {
+        bytes += extent.size;
+        if extents.len() - index >= MERGE_COUNT && extent.size * 4 <= bytes {
+            first = index;
+        }
+    }
+    first
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::manifest::ObjectId;
+
+    #[test]
+    fn a_slow_partition_keeps_few_extents_and_is_written_few_times() {
+        let extent =
+            |size| Extent { object: ObjectId(0, 0), position: 0, size, end_offset: 0, last_epoch: 0 };
+        let mut extents: Vec<Extent> = Vec::new();
+        let mut written = 0;
+        // A year of backups, five minutes apart.
+        let backups = 105_000;
+        for _ in 0..backups {
+            let merged = extents.split_off(first_to_merge(&extents, 2 << 20));
+            let size = merged.iter().map(|extent| extent.size).sum::<u64>() + 1000;
+            written += size;
+            extents.push(extent(size));
+            assert!(extents.len() < 80, "{}", extents.len());
+        }
+        assert!(written < 7 * backups * 1000, "{written}");
+    }
+}

@@ -1,0 +1,361 @@
+//! The loop of a writer. It keeps nothing that it cannot read from the bucket again, so it may end at any moment.
+
+use std::sync::Arc;
+
+use futures_util::future::try_join;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use metadata::configs::Properties;
+use metadata::image::MetadataImage;
+use platform::Random;
+use serde::{Deserialize, Serialize};
+
+use super::copier::Copier;
+use super::packer::Packer;
+use super::retention;
+use super::round::{Opening, Report, Round, Stage, locations};
+use crate::bucket::WritableBucket;
+use crate::error::{Error, Result};
+use crate::keys;
+use crate::repository::Repository;
+use crate::sealing::EncryptionKey;
+use crate::snapshot::IDENTITY_TOPIC;
+use crate::source::{Location, Source};
+
+const PARALLEL_UPLOADS: usize = 4;
+/// A writer whose clock is late still notices a round after this long.
+const IDLE_POLL_MS: i64 = 30_000;
+const OPENING: &str = "opening";
+
+#[derive(Clone, Debug)]
+pub struct Settings {
+    pub node_id: i32,
+    /// For the default of `cleanup.policy`.
+    pub node_properties: Properties,
+    pub interval_ms: i64,
+    pub retention_ms: i64,
+    pub object_bytes: usize,
+}
+
+impl Settings {
+    pub(super) fn small_extent_bytes(&self) -> u64 {
+        self.object_bytes as u64 / 8
+    }
+
+    /// How long a round waits for a partition that has failed or has no leader.
+    pub(super) fn grace_ms(&self) -> i64 {
+        self.interval_ms.clamp(2_000, 30_000)
+    }
+
+    /// How long after one interval a node still begins to copy partitions.
+    pub(super) fn overtime_ms(&self) -> i64 {
+        self.interval_ms / 2 + 15_000
+    }
+
+    /// How long a round waits for a node, which needs some time for its last uploads.
+    fn node_timeout_ms(&self) -> i64 {
+        self.interval_ms + 2 * self.overtime_ms()
+    }
+
+    fn poll_ms(&self) -> i64 {
+        (self.interval_ms / 10).clamp(50, 5_000)
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Status {
+    /// `None` until the writer has read the bucket.
+    pub newest: Option<Newest>,
+    /// This and the following describe the time since the previous status.
+    pub uploaded_bytes: u64,
+    pub failures: Vec<String>,
+    /// The step has failed because of the cluster, not the store.
+    pub is_cluster_unavailable: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Newest {
+    /// The time of the newest complete backup.
+    pub complete_ms: Option<i64>,
+    /// Of the newest backup.
+    pub partitions_behind: usize,
+}
+
+pub struct Writer<S, B> {
+    source: S,
+    repository: Repository<B>,
+    settings: Settings,
+    random: Random,
+    /// `Owner::id`, once the prefix is known to belong to this cluster.
+    owner: Option<String>,
+    round: Round,
+    status: Status,
+}
+
+impl<S: Source, B: WritableBucket> Writer<S, B> {
+    pub fn new(source: S, bucket: B, key: Option<EncryptionKey>, settings: Settings, random: Random) -> Self {
+        let repository = Repository { bucket, key };
+        Writer {
+            source,
+            repository,
+            settings,
+            random,
+            owner: None,
+            round: Round::after(None),
+            status: Status::default(),
+        }
+    }
+
+    /// Takes one step, and then waits until the next one is due.
+    pub async fn turn(&mut self, on_status: impl Fn(Status)) {
+        let wait_ms = self.step().await.unwrap_or_else(|error| {
+            self.status.failures.push(error.to_string());
+            self.status.is_cluster_unavailable = matches!(error, Error::Cluster(_));
+            self.settings.poll_ms().max(1_000)
+        });
+        let next = Status { newest: self.status.newest, ..Status::default() };
+        on_status(std::mem::replace(&mut self.status, next));
+        self.source.sleep(wait_ms).await;
+    }
+
+    /// Gives the writer a source with other credentials.
+    pub fn set_source(&mut self, source: S) {
+        self.source = source;
+        self.round.waiting_since_ms = None;
+    }
+
+    /// Returns the time until the next step.
+    async fn step(&mut self) -> Result<i64> {
+        if self.owner.is_none() {
+            self.claim().await?;
+        }
+        self.read_newest().await?;
+        if self.round.opening.is_none() {
+            self.round.opening = self.repository.read(&self.round.key(OPENING)).await?.map(Arc::new);
+            if self.round.opening.is_some() {
+                self.round.waiting_since_ms = None;
+            }
+        }
+        match self.round.opening.clone() {
+            Some(opening) => self.take_part(&opening).await,
+            None => self.open_if_due().await,
+        }
+    }
+
+    async fn claim(&mut self) -> Result<()> {
+        let mut id = self.source.metadata().await?.topics.id(IDENTITY_TOPIC);
+        if id.is_none() {
+            self.source.create_identity_topic().await?;
+            id = self.source.metadata().await?.topics.id(IDENTITY_TOPIC);
+        }
+        let id =
+            id.ok_or_else(|| Error::Cluster(format!("the topic {IDENTITY_TOPIC} was deleted")))?.to_string();
+        self.repository.claim(&self.source.cluster_id().await?, &id).await?;
+        self.owner = Some(id);
+        Ok(())
+    }
+
+    async fn read_newest(&mut self) -> Result<()> {
+        let newest = self.repository.newest(self.round.base.clone()).await?;
+        if let Some(foreign) = newest.as_ref().filter(|newest| Some(&newest.owner) != self.owner.as_ref()) {
+            self.owner = None;
+            self.status.newest = Some(Newest::default());
+            return Err(Error::damaged(
+                &keys::manifest(foreign.summary.number),
+                "belongs to another cluster",
+            ));
+        }
+        if newest.as_ref().map(|newest| newest.summary) == self.round.base_summary() {
+            return Ok(());
+        }
+        let complete = newest.iter().flat_map(|newest| newest.kept()).rfind(|summary| summary.is_complete());
+        let partitions_behind = newest.as_ref().map_or(0, |newest| newest.summary.partitions_behind);
+        self.status.newest =
+            Some(Newest { complete_ms: complete.map(|summary| summary.time_ms), partitions_behind });
+        if let Some(problem) = newest.as_ref().and_then(|newest| newest.problems().next()) {
+            let count = text::plural(partitions_behind, "partition");
+            self.status.failures.push(format!("the newest backup is behind in {count}. {problem}"));
+        }
+        self.round = Round::after(newest);
+        Ok(())
+    }
+
+    fn waited_ms(&mut self) -> i64 {
+        let now_ms = self.source.monotonic_ms();
+        now_ms - *self.round.waiting_since_ms.get_or_insert(now_ms)
+    }
+
+    async fn open_if_due(&mut self) -> Result<i64> {
+        let interval_ms = self.settings.interval_ms;
+        let age_ms = self.round.base_summary().map(|base| self.source.wall_ms().saturating_sub(base.time_ms));
+        // A backup from the far future shows that a clock was wrong, and must not delay the next one.
+        if let Some(age_ms) = age_ms.filter(|age_ms| (-interval_ms..interval_ms).contains(age_ms)) {
+            return Ok((interval_ms - age_ms).min(IDLE_POLL_MS));
+        }
+        // Brokers take turns only to save work: a second opening would be refused.
+        let image = self.source.metadata().await?;
+        let before =
+            image.cluster.brokers.range(..self.settings.node_id).filter(|(_, broker)| broker.is_active());
+        if self.waited_ms() < before.count() as i64 * self.settings.grace_ms() {
+            return Ok(self.settings.poll_ms());
+        }
+        self.open().await?;
+        Ok(0)
+    }
+
+    async fn open(&mut self) -> Result<()> {
+        // Somebody may have emptied the prefix, or given it to another cluster.
+        self.claim().await?;
+        let mut opening = Opening::default();
+        match self.round.base.clone() {
+            None => self.check_that_no_manifest_is_lost().await?,
+            Some(base) if retention::is_sweep_due(&base, self.settings.retention_ms) => {
+                let data = self.repository.bucket.list(keys::DATA, "").await?;
+                opening.missing = retention::missing(&base, &data);
+                if let Some(object) = opening.missing.first() {
+                    self.status.failures.push(format!(
+                        "{} of the backups vanished, such as {}. The next backup copies their partitions again. Remove \
+                         any lifecycle rule that deletes objects of this prefix",
+                        text::plural(opening.missing.len(), "object"),
+                        keys::data(*object)
+                    ));
+                }
+                // A store that refuses deletions can still take backups.
+                if let Err(error) = retention::sweep(&self.repository, &base, data).await {
+                    self.status.failures.push(format!("expired backups cannot be deleted: {error}"));
+                }
+            }
+            Some(_) => {}
+        }
+        opening.time_ms = self.source.wall_ms();
+        let (report, image) = self.copy_stage(Stage::Offsets, &opening).await?;
+        let others =
+            locations(&image, &self.settings).into_iter().filter(|one| Stage::of(one) != Stage::Offsets);
+        opening.due = others.map(|location| location.id).collect();
+        opening.report = report;
+        self.repository.create(&self.round.key(OPENING), &opening).await
+    }
+
+    /// A new chain of manifests would sweep the data of the old one, which may be the only copy.
+    async fn check_that_no_manifest_is_lost(&self) -> Result<()> {
+        let later = self.repository.bucket.list(keys::DATA, &keys::numbered(keys::DATA, 2)).await?;
+        if later.iter().any(|key| keys::number_of(key).is_some())
+            && self.repository.newest(None).await?.is_none()
+        {
+            return Err(Error::Refused(format!(
+                "{} has the data of backups, but none of their manifests. Put those back, or choose a new \
+                 barnabas.backup.url",
+                self.repository.bucket.url()
+            )));
+        }
+        Ok(())
+    }
+
+    async fn take_part(&mut self, opening: &Opening) -> Result<i64> {
+        let waited_ms = self.waited_ms();
+        self.read_reports().await?;
+        let mut pending = locations(&self.source.metadata().await?, &self.settings);
+        let reported = &self.round.reported;
+        pending.retain(|one| {
+            Stage::of(one) != Stage::Schemas
+                && opening.due.contains(&one.id)
+                && !reported.copied.contains_key(&one.id)
+        });
+        let own = pending.iter().filter(|one| one.leader == self.settings.node_id).cloned().collect();
+        let mut report = self.copy(own, opening).await?;
+        let known = &self.round.reported.failed;
+        report.failed.retain(|id, _| !known.contains_key(id));
+        if !report.copied.is_empty() || !report.failed.is_empty() {
+            let key = self.round.key(&format!("{:016x}", self.random.next_u64()));
+            self.repository.create(&key, &report).await?;
+            return Ok(0);
+        }
+        let timeout_ms = |one: &Location| match one.leader < 0 || known.contains_key(&one.id) {
+            true => self.settings.grace_ms(),
+            false => self.settings.node_timeout_ms(),
+        };
+        if pending.iter().any(|one| waited_ms < timeout_ms(one)) {
+            return Ok(self.settings.poll_ms());
+        }
+        let (last, image) = self.copy_stage(Stage::Schemas, opening).await?;
+        let ids = (self.owner.clone().unwrap_or_default(), self.random.next_u64());
+        let manifest = self.round.manifest(ids, opening, image, last, &self.settings);
+        self.repository.create(&keys::manifest(manifest.summary.number), &manifest).await?;
+        Ok(0)
+    }
+
+    async fn read_reports(&mut self) -> Result<()> {
+        let prefix = self.round.key("");
+        for key in self.repository.bucket.list(keys::ROUNDS, &prefix).await? {
+            let is_report =
+                key.starts_with(&prefix) && !key.ends_with(OPENING) && keys::number_of(&key).is_some();
+            if is_report
+                && !self.round.reports_read.contains(&key)
+                && let Some(report) = self.repository.read(&key).await?
+            {
+                self.round.reported.add(report);
+                self.round.reports_read.insert(key);
+            }
+        }
+        Ok(())
+    }
+
+    /// Copies the partitions of a stage from whichever broker leads them. Returns the metadata that it has used last.
+    async fn copy_stage(&mut self, stage: Stage, opening: &Opening) -> Result<(Report, MetadataImage)> {
+        let deadline_ms = self.source.monotonic_ms() + self.settings.grace_ms();
+        let mut all = Report::default();
+        loop {
+            let image = self.source.metadata().await?;
+            let mut pending = locations(&image, &self.settings);
+            pending.retain(|one| Stage::of(one) == stage && !all.copied.contains_key(&one.id));
+            let report = self.copy(pending, opening).await?;
+            let is_done = report.failed.is_empty() || self.source.monotonic_ms() >= deadline_ms;
+            all.add(report);
+            if is_done {
+                return Ok((all, image));
+            }
+            self.source.sleep(self.settings.poll_ms()).await;
+        }
+    }
+
+    /// Copies partitions while earlier objects are uploaded. When it succeeds, all objects of the report are durable.
+    async fn copy(&mut self, partitions: Vec<Location>, opening: &Opening) -> Result<Report> {
+        let mut work: Vec<_> =
+            partitions.into_iter().map(|one| (self.round.base_of(one.id, opening), one)).collect();
+        // A partition with a large backlog would use up the time of the others.
+        work.sort_by_key(|(base, _)| base.as_of_ms.is_none() || base.problem.is_some());
+        let key = self.repository.key.as_ref();
+        let (packer, mut objects) =
+            Packer::new(self.round.number(), key, self.settings.object_bytes, self.random.fork());
+        let deadline_ms = self.source.monotonic_ms().saturating_add(self.settings.interval_ms);
+        let mut copier = Copier {
+            source: &self.source,
+            settings: &self.settings,
+            packer,
+            time_ms: opening.time_ms,
+            deadline_ms,
+        };
+        let copying = async move {
+            let mut report = Report::default();
+            for topic in work.chunk_by(|(_, one), (_, next)| one.topic == next.topic) {
+                for (base, location) in topic {
+                    match copier.copy(location, base).await {
+                        Ok(backup) => drop(report.copied.insert(location.id, backup)),
+                        Err(error) => drop(report.failed.insert(location.id, error.to_string())),
+                    }
+                }
+                copier.packer.end_object().await;
+            }
+            Ok(report)
+        };
+        let bucket = &self.repository.bucket;
+        let uploads = stream::poll_fn(|context| objects.poll_recv(context)).map(|(key, bytes)| async move {
+            let size = bytes.len() as u64;
+            bucket.put(&key, bytes).await.map(|()| size)
+        });
+        let uploading =
+            uploads.buffer_unordered(PARALLEL_UPLOADS).try_fold(0, async |sum, size| Ok(sum + size));
+        let (report, bytes) = try_join(copying, uploading).await?;
+        self.status.uploaded_bytes += bytes;
+        Ok(report)
+    }
+}
