@@ -8,7 +8,7 @@ use bytes::Bytes;
 use metadata::image::{Delta, MetadataImage};
 use protocol::messages::describe_log_dirs_request::DescribeLogDirsRequest;
 use protocol::messages::produce_response::PartitionProduceResponse;
-use protocol::{Request, Response, Str};
+use protocol::{ApiKey, Request, Response, Str};
 use quota::Limit;
 use storage::Marker;
 use types::{ProducerEpoch, ProducerId, TopicIdPartition};
@@ -18,6 +18,7 @@ use crate::call::Call;
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
 use crate::loggers::Levels;
+use crate::served_apis::served_versions;
 use crate::share_part::{ShareAcknowledgePart, ShareFetchPart, ShareFetchReply, ShareSessionKey};
 
 /// Identifies a pending operation in an actor, for example one that is waiting for the reply to a message. The reply
@@ -322,4 +323,21 @@ pub struct OffsetLookup {
     pub allows_follower: bool,
     pub current_leader_epoch: i32,
     pub api_version: i16,
+    /// How long a lookup in the object store may take. 0 leaves that to the broker.
+    pub timeout_ms: i32,
+}
+
+impl OffsetLookup {
+    /// A lookup that this node makes as a client of the partition's leader.
+    pub fn own(timestamp: i64, current_leader_epoch: i32) -> OffsetLookup {
+        OffsetLookup {
+            timestamp,
+            read_committed: false,
+            is_client: true,
+            allows_follower: false,
+            current_leader_epoch,
+            api_version: served_versions(ApiKey::ListOffsets).max,
+            timeout_ms: 0,
+        }
+    }
 }

@@ -20,6 +20,7 @@ mod partition;
 mod partition_read;
 mod partitions;
 mod purgatory;
+mod remote;
 mod replica_sessions;
 mod routing;
 pub mod shard;

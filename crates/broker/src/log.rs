@@ -88,6 +88,15 @@ impl ReplicaLog {
         self.stored.start_offset()
     }
 
+    pub fn local_start_offset(&self) -> Offset {
+        self.stored.local_start_offset()
+    }
+
+    /// True if the first records are only in the object store.
+    pub fn has_remote_records(&self) -> bool {
+        self.log_start_offset() < self.local_start_offset()
+    }
+
     pub fn log_end_offset(&self) -> Offset {
         self.stored.end_offset()
     }
@@ -261,11 +270,7 @@ impl ReplicaLog {
     ) -> Result<Vec<AbortedTransaction>, ErrorCode> {
         let aborted =
             self.stored.aborted_in_read(from, size, upper_bound).map_err(|_| ErrorCode::KafkaStorageError)?;
-        let one = |one: storage::AbortedTransaction| AbortedTransaction {
-            producer_id: one.producer_id.0,
-            first_offset: one.first_offset.0,
-        };
-        Ok(aborted.into_iter().map(one).collect())
+        Ok(aborted.into_iter().map(aborted_for_response).collect())
     }
 
     pub fn active_producers(&self) -> Vec<ProducerState> {
@@ -282,6 +287,10 @@ impl ReplicaLog {
         };
         self.stored.producers().entries().map(one).collect()
     }
+}
+
+pub(crate) fn aborted_for_response(aborted: storage::AbortedTransaction) -> AbortedTransaction {
+    AbortedTransaction { producer_id: aborted.producer_id.0, first_offset: aborted.first_offset.0 }
 }
 
 fn found(found: Result<Option<storage::TimestampAndOffset>, ReadError>) -> Result<Found, ErrorCode> {
@@ -321,6 +330,7 @@ pub(crate) fn storage_config(
         flush_ms: config.flush_ms,
         retention_ms: config.retention_ms,
         retention_bytes: config.retention_bytes,
+        local_retention: config.remote_storage_enable.then(|| local_retention(config)),
         file_delete_delay_ms: config.file_delete_delay_ms,
         max_message_bytes: size(config.max_message_bytes),
         delete: config.cleanup_policy.delete,
@@ -336,5 +346,14 @@ pub(crate) fn storage_config(
         producer_id_expiration_ms: producer_expiration_ms,
         decompressed_bytes_max,
         trust_compressed,
+    }
+}
+
+/// The limits for the local segments of a tiered topic. -2 stands for the limit of the whole log.
+fn local_retention(config: &metadata::configs::TopicConfig) -> storage::Retention {
+    let or_total = |local, total| if local == -2 { total } else { local };
+    storage::Retention {
+        ms: or_total(config.local_retention_ms, config.retention_ms),
+        bytes: or_total(config.local_retention_bytes, config.retention_bytes),
     }
 }

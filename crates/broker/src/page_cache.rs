@@ -32,7 +32,7 @@ pub(crate) fn write_back_copy(turn: &mut Turn, log: &mut Log, offset: Offset, en
 
 fn is_recent(log: &Log, offset: Offset, end: Offset) -> bool {
     let distance = |from: Offset, to: Offset| u128::try_from(to.0.saturating_sub(from.0)).unwrap_or(0);
-    let offsets = distance(log.start_offset(), log.end_offset());
+    let offsets = distance(log.local_start_offset(), log.end_offset());
     u128::from(log.size()) * distance(offset, end) <= RECENT_BYTES * offsets
 }
 

@@ -70,6 +70,8 @@ pub(crate) struct Partition {
     /// The offset from which a follower fetches while its log is empty. It may lie inside the leader's first
     /// batch.
     pub fetch_from: Offset,
+    /// The log end offset at which this follower last asked its leader what is uploaded.
+    pub asked_uploaded_at: Option<Offset>,
     /// While the replica is moving to another log directory: the copy being built there.
     pub future: Option<Box<FutureLog>>,
     /// Set while the checkpoint file may contain a recovery point that is higher than this log's actual recovery point.
@@ -114,7 +116,7 @@ impl Partition {
     pub fn new(options: PartitionOptions) -> Partition {
         let PartitionOptions { id, topic, directory, mut log, config, mut replica } = options;
         // The checkpointed high watermark may lie outside the recovered log, so clamp it to the log's range.
-        replica.on_log_replaced(log.log_start_offset(), log.log_end_offset());
+        replica.on_log_replaced(log.local_start_offset(), log.log_end_offset());
         // Pass the initial high watermark to the log, so that it treats transactions that ended below it as complete.
         // This cannot be left to the next update, because the high watermark may never move if no new records arrive.
         log.on_high_watermark(replica.high_watermark());
@@ -127,6 +129,7 @@ impl Partition {
             replica,
             following: None,
             fetch_from: Offset::ZERO,
+            asked_uploaded_at: None,
             future: None,
             awaits_recovery_points: None,
             retention_awaits_flush: false,
@@ -267,6 +270,14 @@ impl Partition {
             None if start == end => end.max(self.fetch_from),
             None => end,
         }
+    }
+
+    /// True if this follower is empty and tiered, and has not yet asked which records it can skip.
+    pub fn asks_for_uploaded(&self) -> bool {
+        let end = self.log.log_end_offset();
+        self.log.stored.is_tiered()
+            && self.log.log_start_offset() == end
+            && self.asked_uploaded_at != Some(end)
     }
 
     /// The leader epoch of the last record in the log.

@@ -11,6 +11,7 @@ use protocol::ErrorCode;
 use replication::{Candidate, FollowerFetch, nearest};
 use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 
+use crate::log::aborted_for_response;
 use crate::page_cache::uncache_old_records;
 use crate::partition::Partition;
 use crate::partitions::Slot;
@@ -27,6 +28,10 @@ pub(crate) struct ReadBudget {
 impl ReadBudget {
     pub fn new(bytes_max: i32) -> ReadBudget {
         ReadBudget { bytes_left: bytes_max.max(0) as u64, is_unused: true }
+    }
+
+    fn limit_for(&self, item: &PartitionFetch) -> u64 {
+        self.bytes_left.min(item.max_bytes.max(0) as u64)
     }
 
     fn take(&mut self, bytes: u64) {
@@ -76,9 +81,14 @@ impl Shard {
         let read = self.with_files(turn, slot, |partition| {
             partition.read(now, item, conditions, available, &mut effects)
         });
-        let Some(read) = read else {
+        let Some(mut read) = read else {
             return self.failed_read(id, ErrorCode::UnknownTopicOrPartition);
         };
+        if effects.is_remote
+            && let Ok(outcome) = read
+        {
+            read = self.read_remote(turn, slot, item, conditions, available, outcome);
+        }
         if let (true, Ok(outcome)) = (has_quota, &read) {
             self.replication.throttles.leader.record(now_us, outcome.size);
         }
@@ -109,6 +119,34 @@ impl Shard {
             // or end offset in a separate request.
             Err(refusal) => PartitionFetchResult::failed(refusal),
         }
+    }
+
+    /// Adds the remote records to a consumer's empty `outcome`, if they are downloaded.
+    #[cold]
+    fn read_remote(
+        &mut self,
+        turn: &Turn,
+        slot: Slot,
+        item: &PartitionFetch,
+        conditions: &FetchConditions,
+        budget: ReadBudget,
+        mut outcome: PartitionFetchResult,
+    ) -> Result<PartitionFetchResult, ErrorCode> {
+        let partition = self.partitions.at_mut(slot).ok_or(ErrorCode::UnknownTopicOrPartition)?;
+        let upper_bound =
+            if conditions.read_committed { outcome.last_stable_offset } else { outcome.high_watermark };
+        let offsets = Offset(item.fetch_offset)..Offset(upper_bound);
+        let mut remote = self.remote.records(partition.id, turn.now.monotonic_us);
+        let log = &mut partition.log.stored;
+        if let Some(read) =
+            remote.read(log, offsets, budget.limit_for(item), budget.is_unused, conditions.read_committed)?
+        {
+            outcome.size = read.bytes.len() as u64;
+            outcome.has_more = outcome.size > 0;
+            outcome.records = read.bytes.into();
+            outcome.aborted = read.aborted.into_iter().map(aborted_for_response).collect();
+        }
+        Ok(outcome)
     }
 
     /// A follower that is behind the log start offset gets the producers of the deleted records with the error
@@ -188,13 +226,15 @@ impl Shard {
     }
 }
 
-/// Changes that a follower's fetch causes in the leader's state.
+/// What a read leaves for the shard to do.
 #[derive(Clone, Copy, Debug, Default)]
 struct FetchEffects {
     /// True if the high watermark has moved, or if waiting DeleteRecords requests must be checked.
     has_changed: bool,
     /// True if the follower should join the in-sync set.
     joins_in_sync_set: bool,
+    /// True if a consumer's records are in the object store.
+    is_remote: bool,
 }
 
 fn read_counts(outcome: &PartitionFetchResult) -> TopicCounts {
@@ -246,6 +286,10 @@ impl Partition {
         if offset < self.log.log_start_offset() || offset > self.log.log_end_offset() {
             return Err(ErrorCode::OffsetOutOfRange);
         }
+        let is_remote = offset < self.log.local_start_offset();
+        if is_remote && conditions.is_from_replica() {
+            return Err(ErrorCode::OffsetMovedToTieredStorage);
+        }
         if conditions.is_from_replica() && conditions.is_first_read {
             let fetch = FollowerFetch {
                 node: NodeId(conditions.replica_id),
@@ -261,8 +305,12 @@ impl Partition {
             effects.has_changed |= self.advance_high_watermark(now) || !self.deletions.is_empty();
         }
         let mut outcome = self.empty_outcome();
-        let limit = budget.bytes_left.min(item.max_bytes.max(0) as u64);
+        let limit = budget.limit_for(item);
         if offset >= upper_bound || limit == 0 && !budget.is_unused {
+            return Ok(outcome);
+        }
+        if is_remote {
+            effects.is_remote = true;
             return Ok(outcome);
         }
         let lowered = match conditions.needs_whole_batches {

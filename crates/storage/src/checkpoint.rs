@@ -48,7 +48,16 @@ pub fn read_epochs(file_system: &dyn FileSystem, path: &Path) -> Result<Vec<(Lea
     if bytes.last().is_some_and(|last| *last != b'\n') {
         return Err(Error::unreadable(path, "the file is cut off"));
     }
-    parse(&bytes, parse_epoch).map_err(|reason| Error::unreadable(path, reason))
+    parse_epochs(&bytes).map_err(|reason| Error::unreadable(path, reason))
+}
+
+/// Parses the text of a leader epoch checkpoint.
+pub fn parse_epochs(bytes: &[u8]) -> std::result::Result<Vec<(LeaderEpoch, Offset)>, String> {
+    parse(bytes, parse_epoch)
+}
+
+pub fn format_epochs(epochs: &[(LeaderEpoch, Offset)]) -> String {
+    format_checkpoint(epochs.len(), epochs.iter().map(|(epoch, start)| format!("{epoch} {start}\n")))
 }
 
 /// Replaces a leader epoch checkpoint and returns the new file. The caller must sync the file and its directory.
@@ -57,8 +66,7 @@ pub(crate) fn replace_epochs(
     path: &Path,
     epochs: &[(LeaderEpoch, Offset)],
 ) -> Result<Arc<dyn File>> {
-    let text =
-        format_checkpoint(epochs.len(), epochs.iter().map(|(epoch, start)| format!("{epoch} {start}\n")));
+    let text = format_epochs(epochs);
     let temporary = path.with_extension("tmp");
     let written = file_system.open(&temporary, OpenMode::CreateOrOpen).and_then(|file| {
         file.set_size(0)?;

@@ -17,6 +17,8 @@ pub struct LogConfig {
     pub retention_ms: i64,
     /// -1 means no limit.
     pub retention_bytes: i64,
+    /// Set for a tiered log. It replaces the two limits above, which the leader then applies to the log start offset.
+    pub local_retention: Option<Retention>,
     pub file_delete_delay_ms: i64,
     pub max_message_bytes: u32,
     /// `cleanup.policy` contains `delete`.
@@ -38,6 +40,13 @@ pub struct LogConfig {
     pub trust_compressed: bool,
 }
 
+/// The limits of a log's age and size. -1 means no limit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Retention {
+    pub ms: i64,
+    pub bytes: i64,
+}
+
 impl Default for LogConfig {
     /// Kafka's defaults.
     fn default() -> LogConfig {
@@ -51,6 +60,7 @@ impl Default for LogConfig {
             flush_ms: i64::MAX,
             retention_ms: 604_800_000,
             retention_bytes: -1,
+            local_retention: None,
             file_delete_delay_ms: 60_000,
             max_message_bytes: 1_048_588,
             delete: true,
@@ -71,6 +81,11 @@ impl LogConfig {
     /// Age at which a segment is rolled, before jitter is subtracted.
     pub(crate) fn roll_ms(&self) -> i64 {
         if self.compact { self.segment_ms.min(self.max_compaction_lag_ms) } else { self.segment_ms }
+    }
+
+    /// The limits for the segments on the disk.
+    pub(crate) fn disk_retention(&self) -> Retention {
+        self.local_retention.unwrap_or(Retention { ms: self.retention_ms, bytes: self.retention_bytes })
     }
 
     pub(crate) fn target_codec(&self) -> Option<Codec> {

@@ -43,6 +43,10 @@ impl LeaderEpochs {
         self.dirty
     }
 
+    pub(crate) fn set_dirty(&mut self) {
+        self.dirty = true;
+    }
+
     pub fn set_clean(&mut self) {
         self.dirty = false;
     }

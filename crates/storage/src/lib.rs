@@ -20,10 +20,10 @@ mod segment;
 
 pub use checkpoint::{
     CLEANER_OFFSET, HIGH_WATERMARK, LEADER_EPOCH, LOG_START_OFFSET, PartitionOffset, RECOVERY_POINT,
-    format_offsets, read_epochs, read_offsets, write_offsets,
+    format_epochs, format_offsets, parse_epochs, read_epochs, read_offsets, write_offsets,
 };
 pub use cleaner::{Cleaning, CleaningOptions, CleaningStatistics};
-pub use config::LogConfig;
+pub use config::{LogConfig, Retention};
 pub use directory::{
     CleanShutdown, DirectoryCheckpoints, LogDirectory, MetaProperties, OpenError, PartitionDirectory,
     partition_directories,
@@ -33,7 +33,8 @@ pub use leader_epochs::{EpochEnd, LeaderEpochs};
 pub use log::{
     AppendContext, Appended, Cleanable, CleaningStep, FilteredRead, FlushPlan, FlushedTo, FollowerAppended,
     KEPT_DIRECTORY_PREFIX, KeepLimits, Kept, KeptFiles, Log, LogOptions, Marker, Opened, Read, RemovedKept,
-    RetentionResult, TimestampAndOffset, Truncation, UNCERTAIN_OFFSET_FILE, decode_deleted_producers,
+    RetentionResult, SegmentFiles, SegmentSummary, TieredStart, TimestampAndOffset, Truncation,
+    UNCERTAIN_OFFSET_FILE, decode_deleted_producers, first_record_since,
 };
 pub use names::{DirectoryKind, parse_partition_directory, partition_directory};
 pub use producer::{

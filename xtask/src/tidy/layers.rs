@@ -25,7 +25,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
     ("coordinator", &["types", "platform", "protocol", "patterns"]),
     ("share-partition", &["platform", "protocol", "backoff"]),
     ("quota", &["protocol"]),
-    ("tiering", &["types", "platform", "records", "protocol"]),
+    ("tiering", &["types", "storage", "platform", "records", "protocol"]),
     ("object-stores", &["tls", "http-client"]),
     ("telemetry", &["types", "platform", "records", "protocol", "patterns"]),
     (

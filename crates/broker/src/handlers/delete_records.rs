@@ -25,6 +25,8 @@ pub(crate) fn handle(
     let mut parts: Vec<(ShardId, DeletePart)> = Vec::new();
     for (t, topic) in request.topics.into_iter().enumerate() {
         let authorized = shard.authorize(&call, Operation::Delete, Resource::Topic(&topic.name));
+        let lists_remote_segments =
+            &*topic.name == tiering::METADATA_TOPIC && shard.cluster.image.tiered_topics().next().is_some();
         let mut answers = Vec::with_capacity(topic.partitions.len());
         for (p, wanted) in topic.partitions.iter().enumerate() {
             let mut answer = empty_answer(wanted.partition_index);
@@ -32,7 +34,7 @@ pub(crate) fn handle(
                 authorized.and_then(|()| shard.cluster.resolve_name(&topic.name, wanted.partition_index));
             match found {
                 Err(error) => answer.error_code = error.code(),
-                Ok(_) if crate::cluster::is_internal(&topic.name) => {
+                Ok(_) if crate::cluster::is_internal(&topic.name) || lists_remote_segments => {
                     answer.error_code = ErrorCode::InvalidTopicException.code();
                 }
                 Ok((id, owner)) => {

@@ -14,12 +14,14 @@ use protocol::{ErrorCode, Response};
 use types::{Offset, TopicIdPartition};
 
 use crate::handlers::push_operation;
+use crate::log::Found;
 use crate::partition::Partition;
+use crate::remote::Remote;
 use crate::shard::{Answer, Shard, Turn};
 
-const LATEST: i64 = -1;
-const EARLIEST: i64 = -2;
-const MAX_TIMESTAMP: i64 = -3;
+pub(crate) const LATEST: i64 = -1;
+pub(crate) const EARLIEST: i64 = -2;
+pub(crate) const MAX_TIMESTAMP: i64 = -3;
 const EARLIEST_LOCAL: i64 = -4;
 const LATEST_TIERED: i64 = -5;
 const EARLIEST_PENDING_UPLOAD: i64 = -6;
@@ -42,6 +44,7 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Li
                 allows_follower: request.replica_id == DEBUGGING_REPLICA,
                 current_leader_epoch: wanted.current_leader_epoch,
                 api_version: call.api_version,
+                timeout_ms: request.timeout_ms,
             };
             // Kafka refuses the first copy too, but every release of Barnabas has answered it.
             let is_repeated = !seen.insert(wanted.partition_index);
@@ -88,23 +91,38 @@ fn empty_answer(partition_index: i32) -> ListOffsetsPartitionResponse {
     }
 }
 
-/// Looks up an offset of a partition of this shard.
+pub(crate) fn failed(partition_index: i32, error: ErrorCode) -> ListOffsetsPartitionResponse {
+    ListOffsetsPartitionResponse { error_code: error.code(), ..empty_answer(partition_index) }
+}
+
+/// Fails if this replica may not answer.
+pub(crate) fn check_replica(partition: &Partition, wanted: &OffsetLookup) -> Result<(), ErrorCode> {
+    match wanted.allows_follower {
+        true => partition.check_epoch(wanted.current_leader_epoch),
+        false => partition.check_leader(wanted.current_leader_epoch),
+    }
+}
+
+/// Looks up an offset of a partition of this shard. `remote` is the record that a lookup by time has found in the
+/// object store.
 pub(crate) fn look_up(
     shard: &mut Shard,
     id: &TopicIdPartition,
     wanted: &OffsetLookup,
+    remote: Found,
 ) -> ListOffsetsPartitionResponse {
     let mut answer = empty_answer(id.partition);
     let missing = shard.cluster.missing_partition_error(id);
-    let found = match shard.partitions.get_mut(id) {
-        None => Err(missing),
-        Some(partition) if wanted.allows_follower => {
-            partition.check_epoch(wanted.current_leader_epoch).and_then(|()| find(partition, wanted))
-        }
-        Some(partition) => {
-            partition.check_leader(wanted.current_leader_epoch).and_then(|()| find(partition, wanted))
-        }
-    };
+    let found = shard.partitions.get_mut(id).ok_or(missing).and_then(|partition| {
+        check_replica(partition, wanted)?;
+        let remote = match wanted.timestamp {
+            LATEST_TIERED | EARLIEST_PENDING_UPLOAD => {
+                find_tiered(&mut shard.remote, partition, wanted.timestamp)
+            }
+            _ => remote,
+        };
+        find(partition, wanted, remote)
+    });
     match found {
         Err(error) => answer.error_code = error.code(),
         Ok(Some((timestamp, offset, leader_epoch))) => {
@@ -117,11 +135,20 @@ pub(crate) fn look_up(
     answer
 }
 
-/// The result of an offset lookup: timestamp, offset and leader epoch. `None` if no record matches.
-type Found = Option<(i64, Offset, i32)>;
+/// The last uploaded offset, or the first one that is not uploaded.
+fn find_tiered(remote: &mut Remote, partition: &Partition, timestamp: i64) -> Found {
+    let log = &partition.log;
+    let highest = remote.highest_offset(&partition.id, &log.stored)?;
+    let offset = match timestamp {
+        LATEST_TIERED => highest?,
+        _ => highest.map_or(Offset::ZERO, |highest| highest.plus(1)).max(log.log_start_offset()),
+    };
+    Some((-1, offset, log.epoch_of(offset)))
+}
 
-fn find(partition: &mut Partition, wanted: &OffsetLookup) -> Result<Found, ErrorCode> {
+fn find(partition: &mut Partition, wanted: &OffsetLookup, remote: Found) -> Result<Found, ErrorCode> {
     let start = partition.log.log_start_offset();
+    let local_start = partition.log.local_start_offset();
     let end = match (wanted.is_client, wanted.read_committed) {
         (true, true) => partition.last_stable_offset(),
         (true, false) => partition.replica.high_watermark(),
@@ -137,14 +164,14 @@ fn find(partition: &mut Partition, wanted: &OffsetLookup) -> Result<Found, Error
     };
     let leader_epoch = partition.replica.leader_epoch.0;
     match wanted.timestamp {
-        EARLIEST | EARLIEST_LOCAL => Ok(Some((-1, start, partition.log.epoch_of(start)))),
+        EARLIEST => Ok(Some((-1, start, partition.log.epoch_of(start)))),
+        EARLIEST_LOCAL => Ok(Some((-1, local_start, partition.log.epoch_of(local_start)))),
         LATEST if is_uncertain => Err(not_available),
         LATEST => Ok(Some((-1, end, leader_epoch))),
-        // This broker has no tiered storage, so these lookups always return -1.
-        LATEST_TIERED => Ok(Some((-1, Offset(-1), -1))),
-        EARLIEST_PENDING_UPLOAD => Ok(Some((-1, Offset(-1), -1))),
+        LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(remote.filter(|(_, offset, _)| *offset < end)),
         timestamp => {
             let found = match timestamp {
+                _ if remote.is_some() => remote,
                 MAX_TIMESTAMP => partition.log.offset_of_max_timestamp()?,
                 _ => partition.log.offset_for_timestamp(timestamp)?,
             };

@@ -19,7 +19,7 @@ pub(crate) fn operate(
 ) -> PartitionOutcome {
     match operation {
         PartitionOperation::ListOffset(look_up) => {
-            PartitionOutcome::ListOffset(handlers::list_offsets::look_up(shard, &id, &look_up))
+            PartitionOutcome::ListOffset(handlers::list_offsets::look_up(shard, &id, &look_up, None))
         }
         PartitionOperation::EpochEnd { leader_epoch, current_leader_epoch } => PartitionOutcome::EpochEnd(
             handlers::offset_for_leader_epoch::end_of(shard, &id, leader_epoch, current_leader_epoch),

@@ -8,9 +8,11 @@ use actor::event::Level;
 use actor::message::{Message, RequestContext};
 use protocol::messages::create_topics_request::{CreatableTopic, CreateTopicsRequest};
 use protocol::{ApiKey, ErrorCode, Request, Response, Str};
+use tiering::METADATA_TOPIC;
 
 use crate::internal_topics::InternalTopic;
 use crate::purgatory::NEVER;
+use crate::remote;
 use crate::shard::{ControllerWait, Shard, Turn};
 
 const TIMEOUT_MS: i32 = 30_000;
@@ -78,13 +80,20 @@ pub(crate) fn on_reply(shard: &mut Shard, turn: &mut Turn, names: &[Str], respon
         shard.coordinators.streams_topics.on_answer(&topic.name, has_failed.then(reason));
         if has_failed {
             let mut text = format!("topic {} could not be created automatically: {error}", topic.name);
-            if let (ErrorCode::InvalidReplicationFactor, Some(internal)) =
-                (error, InternalTopic::from_name(&topic.name))
+            if let (ErrorCode::InvalidReplicationFactor, Some(config)) =
+                (error, replication_factor_config(&topic.name))
             {
-                text += &format!("; start more brokers, or lower {}", internal.replication_factor_config());
+                text += &format!("; start more brokers, or lower {config}");
             }
             turn.log(Level::Warning, text);
         }
+    }
+}
+
+fn replication_factor_config(topic: &str) -> Option<&'static str> {
+    match topic {
+        METADATA_TOPIC => Some("rlmm.config.remote.log.metadata.topic.replication.factor"),
+        _ => InternalTopic::from_name(topic).map(InternalTopic::replication_factor_config),
     }
 }
 
@@ -95,6 +104,7 @@ fn may_be_created(name: &str) -> bool {
 fn creatable(shard: &Shard, name: &Str) -> CreatableTopic {
     match InternalTopic::from_name(name) {
         Some(topic) => topic.creatable(&shard.node.settings, &shard.cluster),
+        None if &**name == METADATA_TOPIC => remote::metadata_topic(&shard.node),
         None => CreatableTopic {
             name: name.clone(),
             // Use the value from this broker's configuration file. If it is not set there, send -1, which selects the

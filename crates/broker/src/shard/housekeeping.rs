@@ -50,10 +50,11 @@ impl Shard {
             self.logs.disk.request_flush(partition.directory, slot);
         }
         if retained.deleted_segments > 0 {
+            let which = if partition.log.stored.is_tiered() { "local retention" } else { "retention" };
             let segments = text::plural(retained.deleted_segments, "segment");
-            let text = format!("{}: retention deleted {segments}", partition.name());
+            let text = format!("{}: {which} deleted {segments}", partition.name());
             turn.log(Level::Info, text);
-            if partition.log.stored.recovery_point() < partition.log.log_start_offset() {
+            if partition.log.stored.recovery_point() < partition.log.local_start_offset() {
                 // Until the next flush, recovery would begin below the log start offset.
                 self.logs.disk.request_flush(partition.directory, slot);
             }

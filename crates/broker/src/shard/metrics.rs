@@ -49,13 +49,6 @@ impl Shard {
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
     }
 
-    /// The statistics of the tiered topics that have a replica on this shard.
-    pub(crate) fn remote_statistics(
-        &self,
-    ) -> std::collections::BTreeMap<protocol::Str, tiering::TopicStatistics> {
-        self.metrics.remote.clone()
-    }
-
     /// Counts the replicas that the metadata assigns to this shard and whose log could not be opened.
     fn replicas_without_log(&self) -> usize {
         let all = self.cluster.image.topics.partitions();

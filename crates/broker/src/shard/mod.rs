@@ -74,6 +74,7 @@ pub struct Shard {
     pub(crate) transactions: crate::transactions::Transactions,
     pub(crate) shares: crate::shares::Shares,
     pub(crate) validation: crate::validation::Validation,
+    pub(crate) remote: crate::remote::Remote,
     cleaner: cleaner::Cleaner,
     quotas: quotas::Quotas,
     /// Receives and stores client telemetry. `None` on every shard except shard 0.
@@ -89,7 +90,7 @@ pub struct Shard {
     pub(crate) service_failures: Arc<[(&'static str, String)]>,
     /// What the authorizer has refused in this turn.
     pub(crate) refusals: Refusals,
-    stopping: bool,
+    pub(crate) stopping: bool,
     stopped: bool,
 }
 
@@ -110,6 +111,7 @@ impl Shard {
             transactions: crate::transactions::Transactions::new(&node, &random),
             shares: Default::default(),
             validation: Default::default(),
+            remote: Default::default(),
             cleaner: Default::default(),
             quotas: quotas::Quotas::new(id, &node),
             telemetry: client_telemetry::receiver(id, &node),
@@ -133,6 +135,7 @@ impl Shard {
         let Some(event) = self.on_peer_event(&mut turn, event) else { return };
         let Some(event) = self.transactions.on_event(&mut turn, event) else { return };
         let Some(event) = self.shares.on_event(&mut turn, event) else { return };
+        let Some(event) = self.remote.on_event(&mut turn, event) else { return };
         match event {
             Event::ConnectionOpened { connection, listener, peer, .. } => {
                 self.on_connection_opened(&mut turn, connection, listener, peer);
@@ -144,7 +147,7 @@ impl Shard {
             }
             Event::ConnectionClosed { connection } => self.on_connection_closed(&mut turn, connection),
             Event::Frame { connection, bytes } => self.on_frame(&mut turn, connection, bytes),
-            Event::Dialed { .. } | Event::DialFailed { .. } => {}
+            Event::Dialed { .. } | Event::DialFailed { .. } | Event::Stored(_) => {}
             Event::Message { from, message } => self.on_message(&mut turn, from, message),
             Event::DiskDone { token, result } => self.on_disk_done(&mut turn, token, result),
             Event::Cleaned(cleaning) => self.cleaner.on_step_done(cleaning),
@@ -157,7 +160,7 @@ impl Shard {
             Event::Sasl(update) => self.requests.authenticator.update(update),
             Event::ReadMetrics => self.on_read_metrics(&mut turn),
             // These events are for the quorum only.
-            Event::Leave | Event::ShardDelay { .. } | Event::Planned(_) | Event::Stored(_) => {}
+            Event::Leave | Event::ShardDelay { .. } | Event::Planned(_) => {}
             Event::Shutdown => self.on_shutdown(&mut turn),
         }
         self.pump(&mut turn);
@@ -172,10 +175,15 @@ impl Shard {
         // partitions again. Check the waiting requests once more.
         self.complete_waiting_requests(&mut turn);
         self.pump(&mut turn);
+        if self.run_remote(&mut turn) {
+            self.complete_waiting_requests(&mut turn);
+            self.pump(&mut turn);
+        }
         while self.run_transactions(&mut turn) | self.run_shares(&mut turn) {
             self.complete_waiting_requests(&mut turn);
             self.pump(&mut turn);
         }
+        self.start_downloads(&mut turn);
         self.producer_ids.request_block_if_needed(&mut turn);
         self.run_fetchers(&mut turn);
         self.run_moves(&mut turn);

@@ -22,6 +22,7 @@ impl Shard {
         self.stop_fetchers(turn);
         self.transactions.on_shutdown(turn);
         self.shares.on_shutdown(turn);
+        self.remote.on_shutdown(turn);
         self.stop_cleaner();
         let mut not_closed = self.close_logs(turn);
         not_closed.extend(self.sync_names_before_stop(turn));

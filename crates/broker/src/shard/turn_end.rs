@@ -19,6 +19,7 @@ impl Shard {
             }
             self.commit_coordinator_writes(turn, slot);
             self.wake_watchers(turn, slot);
+            self.look_for_upload(slot);
             if let Some(id) = self.partitions.at(slot).filter(|at| at.future.is_some()).map(|at| at.id) {
                 self.wake_move(turn, &id);
             }
@@ -61,6 +62,7 @@ impl Shard {
             self.transactions.next_deadline(),
             self.shares.next_deadline(),
             self.validation.next_deadline(),
+            self.remote.next_deadline(),
             // Ask for an immediate wake-up if the last requests of this turn changed partitions again.
             self.partitions.has_changed().then_some(0),
             self.timers.next(),

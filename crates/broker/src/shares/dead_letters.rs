@@ -26,6 +26,7 @@ use super::reader::BATCH_BYTES_MAX;
 use super::rpcs::{Ask, Purpose, Rpc};
 use crate::handlers::topic_creation;
 use crate::partition::Partition;
+use crate::remote::RemoteRecords;
 use crate::shard::{Shard, Turn};
 
 const PRODUCERS: i64 = 16_384;
@@ -160,8 +161,12 @@ impl Shard {
             if originals.bytes_read > ROUND_BYTES_MAX && !originals.offsets.contains(&offset) {
                 break;
             }
-            let copy =
-                if letter.has_copy { originals.take(source, offset, letters) } else { Ok([None, None]) };
+            let remote = self.remote.records(queue.id, turn.now.monotonic_us);
+            let copy = if letter.has_copy {
+                originals.take(source, remote, offset, letters)
+            } else {
+                Ok([None, None])
+            };
             let batch =
                 match copy.and_then(|copy| build(queue, &source.topic, letter, copy, turn.now.wall_ms)) {
                     Ok(batch) => batch,
@@ -282,16 +287,24 @@ struct Originals {
 }
 
 impl Originals {
-    /// A record that is deleted or cannot be decoded has neither key nor value.
+    /// A record that is deleted or cannot be decoded has neither key nor value. While a remote record is downloaded,
+    /// the error is empty.
     fn take(
         &mut self,
         source: &mut Partition,
+        mut remote: RemoteRecords<'_>,
         offset: Offset,
         round: &[Letter],
     ) -> Result<KeyAndValue, String> {
         let is_in_log = (source.log.log_start_offset()..source.log.log_end_offset()).contains(&offset);
         if is_in_log && !self.offsets.contains(&offset) {
-            let bytes = source.log.read_bytes(offset, 1).map_err(|error| error.to_string())?;
+            let bytes = if offset < source.log.local_start_offset() {
+                let offsets = offset..source.log.log_end_offset();
+                let read = remote.read(&mut source.log.stored, offsets, 1, true, false);
+                read.map_err(|error| error.to_string())?.ok_or_else(String::new)?.bytes
+            } else {
+                source.log.read_bytes(offset, 1).map_err(|error| error.to_string())?
+            };
             let Some(Ok(batch)) = Batches::new(&bytes).next() else { return Ok([None, None]) };
             let data = batch.data(BATCH_BYTES_MAX).ok();
             self.offsets = batch.base_offset()..batch.next_offset();

@@ -209,8 +209,9 @@ impl Shard {
         let records = queue.records.as_mut()?;
         records.on_log_start(partition.log.log_start_offset().0);
         let before = (records.version(), records.sizes());
+        let remote = self.remote.records(partition_id, turn.now.monotonic_us);
         let mut reader =
-            Reader::new(&mut partition.log, &mut queue.headers, bound, reads_committed, turn.now);
+            Reader::new(&mut partition.log, remote, &mut queue.headers, bound, reads_committed, turn.now);
         let ranges =
             records.acquire(&part.session.member, &mut part.demand, &mut reader, turn.now.monotonic_us);
         let (included, error) = reader.finish();

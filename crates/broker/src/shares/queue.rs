@@ -12,6 +12,7 @@ use coordinator::share::{Operation, Outcome, StateUpdate};
 use platform::{Planted, Time, is_planted};
 use protocol::{ErrorCode, Str};
 use share_partition::{SharePartition, Version};
+use tiering::read::TimeSearch;
 use types::{Offset, TopicIdPartition};
 
 use super::config::{ShareGroupConfig, Start};
@@ -20,6 +21,7 @@ use super::queues::QueueId;
 use super::reader::Headers;
 use super::rpcs::{Ask, Purpose, Rpc};
 use crate::partition::Partition;
+use crate::remote::RemoteRecords;
 use crate::shard::{Shard, Turn};
 
 /// How long a queue without sessions stays if its group has retry delays. Loading it again would restart them.
@@ -49,6 +51,8 @@ pub(super) struct Queue {
     phase: Phase,
     pub records: Option<SharePartition>,
     pub headers: Headers,
+    /// The search for the start offset, while it waits for the object store.
+    start_search: Option<TimeSearch>,
     /// The members that have fetched, each with the connection of its newest session.
     members: BTreeMap<Str, (ShardId, ConnectionId)>,
     /// The waiting parts of fetches. Their ids ascend, so the oldest comes first.
@@ -126,14 +130,19 @@ impl Queue {
     }
 
     /// Moves on as far as the time and the log allow.
-    fn advance(&mut self, partition: &mut Partition, now: Time) -> Result<(), ErrorCode> {
+    fn advance(
+        &mut self,
+        partition: &mut Partition,
+        remote: RemoteRecords<'_>,
+        now: Time,
+    ) -> Result<(), ErrorCode> {
         self.check_leader(partition)?;
         if self.phase == Phase::Choosing
             && !self.members.is_empty()
             && self.records.is_none()
             && partition.replica.has_reached_epoch_start()
+            && let Some(start) = self.choose_start(partition, remote, now)?
         {
-            let start = choose_start(self.config.start, partition, now)?;
             self.records = Some(SharePartition::load(self.config.settings, start.0, &[], now.monotonic_us));
         }
         let Some(records) = &mut self.records else { return Ok(()) };
@@ -176,20 +185,36 @@ impl Queue {
         let timer = self.records.as_ref().and_then(SharePartition::next_deadline);
         deadlines.into_iter().filter(|at_us| *at_us > now_us).chain(timer).min()
     }
-}
 
-fn choose_start(start: Start, partition: &mut Partition, now: Time) -> Result<Offset, ErrorCode> {
-    let latest = partition.replica.high_watermark();
-    Ok(match start {
-        Start::Latest if is_planted(Planted::LatestStartsEarliest) => partition.log.log_start_offset(),
-        Start::Latest => latest,
-        Start::Earliest => partition.log.log_start_offset(),
-        Start::Since(_) if is_planted(Planted::DurationIgnored) => partition.log.log_start_offset(),
-        Start::Since(age_ms) => {
-            let found = partition.log.offset_for_timestamp(now.wall_ms.saturating_sub(age_ms).max(0))?;
-            found.map_or(latest, |(_, offset, _)| offset.min(latest))
-        }
-    })
+    /// `None` while a lookup by time waits for the object store.
+    fn choose_start(
+        &mut self,
+        partition: &mut Partition,
+        mut remote: RemoteRecords<'_>,
+        now: Time,
+    ) -> Result<Option<Offset>, ErrorCode> {
+        let earliest = partition.log.log_start_offset();
+        let latest = partition.replica.high_watermark();
+        Ok(Some(match self.config.start {
+            Start::Latest if is_planted(Planted::LatestStartsEarliest) => earliest,
+            Start::Latest => latest,
+            Start::Earliest => earliest,
+            Start::Since(_) if is_planted(Planted::DurationIgnored) => earliest,
+            Start::Since(age_ms) => {
+                let timestamp = now.wall_ms.saturating_sub(age_ms).max(0);
+                let search = self.start_search.get_or_insert(TimeSearch { timestamp, from: earliest });
+                let Some(found) = remote.search(&partition.log.stored, search)? else { return Ok(None) };
+                let found = match found {
+                    Some(found) => Some(found.offset),
+                    None => {
+                        partition.log.offset_for_timestamp(search.timestamp)?.map(|(_, offset, _)| offset)
+                    }
+                };
+                self.start_search = None;
+                found.map_or(latest, |offset| offset.min(latest))
+            }
+        }))
+    }
 }
 
 impl Shard {
@@ -218,6 +243,7 @@ impl Shard {
             phase: Phase::Reading,
             records: None,
             headers: Headers::default(),
+            start_search: None,
             members: BTreeMap::new(),
             fetches: BTreeSet::new(),
             acknowledgements: VecDeque::new(),
@@ -300,7 +326,7 @@ impl Shard {
         if let Some((queue, partition)) =
             self.shares.queues.get(id).zip(self.partitions.get_mut(&partition_id))
         {
-            queue.advance(partition, turn.now)?;
+            queue.advance(partition, self.remote.records(queue.id, turn.now.monotonic_us), turn.now)?;
         }
         let serve_again_us = self.serve_share_fetches(turn, id);
         self.send_dead_letters(turn, id);

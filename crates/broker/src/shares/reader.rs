@@ -1,19 +1,21 @@
 //! Lends a log to a share partition. It reads only the headers of batches, and the response has ranges of the log's
-//! files. Records are read only for a group whose delivery times are in their headers.
+//! files. Records are read only for a group whose delivery times are in their headers. Remote batches come from memory.
 
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use platform::{File, FileSlice, Time};
 use platform::{Planted, is_planted};
 use protocol::{ErrorCode, Records, RecordsPart};
-use records::{HEADER_SIZE, Header, Record};
+use records::{Batches, HEADER_SIZE, Header, Record};
 use share_partition::{Batch, Log};
 use storage::AbortedTransaction;
 use types::Offset;
 
 use crate::log::ReplicaLog;
+use crate::remote::RemoteRecords;
 
 /// The header with a record's time, in milliseconds since 1970.
 const DELIVER_AT: &[u8] = b"barnabas.deliver.at";
@@ -32,12 +34,23 @@ const INSPECTED_BYTES_MAX: usize = 4 << 20;
 /// The largest size of one decompressed batch.
 pub(super) const BATCH_BYTES_MAX: usize = 100 << 20;
 
+/// How much of a remote segment a queue keeps.
+const REMOTE_BYTES: u64 = 256 << 10;
+
+/// The headers of batches, with their positions.
+type Scanned = Vec<([u8; HEADER_SIZE], u64)>;
+
+enum Source {
+    /// A queue must not keep the file open.
+    File(Weak<dyn File>),
+    Remote(Bytes),
+}
+
 /// What a queue remembers of its log from one acquisition to the next.
 #[derive(Default)]
 pub(super) struct Headers {
-    /// The file of `batches`. A queue must not keep it open.
-    file: Option<Weak<dyn File>>,
-    /// Consecutive batches with their positions in the file.
+    source: Option<Source>,
+    /// Consecutive batches with their positions in the source.
     batches: VecDeque<(Batch, u64)>,
     /// The offsets of the batch whose records were read last.
     inspected: Range<i64>,
@@ -47,13 +60,14 @@ pub(super) struct Headers {
 
 pub(super) struct Reader<'a> {
     log: &'a mut ReplicaLog,
+    remote: RemoteRecords<'a>,
     headers: &'a mut Headers,
     upper_bound: Offset,
     hides_aborted: bool,
     now: Time,
     /// The last batch of `batch_at`.
-    current: Option<(Range<i64>, FileSlice)>,
-    included: Vec<FileSlice>,
+    current: Option<(Range<i64>, RecordsPart)>,
+    included: Vec<RecordsPart>,
     batch_count: usize,
     inspected_bytes: usize,
     error: Option<ErrorCode>,
@@ -62,6 +76,7 @@ pub(super) struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub fn new(
         log: &'a mut ReplicaLog,
+        remote: RemoteRecords<'a>,
         headers: &'a mut Headers,
         upper_bound: Offset,
         hides_aborted: bool,
@@ -70,6 +85,7 @@ impl<'a> Reader<'a> {
         let (current, included, error) = (None, Vec::new(), None);
         Reader {
             log,
+            remote,
             headers,
             upper_bound,
             hides_aborted,
@@ -83,10 +99,11 @@ impl<'a> Reader<'a> {
     }
 
     /// The included batches, and the error that has ended the acquisition.
-    pub fn finish(mut self) -> (Records, Option<ErrorCode>) {
-        let records = match self.included.len() {
-            0 | 1 => self.included.pop().map_or(Records::Empty, Records::File),
-            _ => Records::Many(self.included.into_iter().map(RecordsPart::File).collect()),
+    pub fn finish(self) -> (Records, Option<ErrorCode>) {
+        let records = match self.included.as_slice() {
+            [] => Records::Empty,
+            [RecordsPart::File(slice)] => Records::File(slice.clone()),
+            _ => Records::Many(self.included),
         };
         (records, self.error)
     }
@@ -96,14 +113,23 @@ impl<'a> Reader<'a> {
         batches.front().filter(|(first, _)| first.offsets.start <= offset)?;
         let (batch, position) =
             batches.get(batches.partition_point(|(batch, _)| batch.offsets.end <= offset))?;
-        let file = self.headers.file.as_ref()?.upgrade()?;
-        self.current =
-            Some((batch.offsets.clone(), FileSlice { file, position: *position, size: batch.size }));
+        let part = match self.headers.source.as_ref()? {
+            Source::File(file) => {
+                RecordsPart::File(FileSlice { file: file.upgrade()?, position: *position, size: batch.size })
+            }
+            Source::Remote(bytes) => {
+                RecordsPart::Bytes(bytes.slice(*position as usize..(*position + batch.size) as usize))
+            }
+        };
+        self.current = Some((batch.offsets.clone(), part));
         Some(batch.clone())
     }
 
     /// Reads the headers of the batches from `offset` on, and returns the first batch.
     fn read_headers(&mut self, offset: i64) -> Result<Option<Batch>, ErrorCode> {
+        if Offset(offset) < self.log.local_start_offset() {
+            return self.read_remote_headers(offset);
+        }
         let read = self.log.stored.read(Offset(offset), u64::MAX, self.upper_bound, true);
         let Some(slice) = read.map_err(|error| error.error_code())?.slice else {
             return Ok(Some(gap(offset..self.upper_bound.0)));
@@ -120,9 +146,35 @@ impl<'a> Reader<'a> {
                 .map_err(|_| ErrorCode::KafkaStorageError)?,
             false => Vec::new(),
         };
+        Ok(self.remember(offset, Source::File(Arc::downgrade(&slice.file)), &found, &aborted))
+    }
+
+    /// Returns no batch while a download runs. The queue is served again when that is done.
+    fn read_remote_headers(&mut self, offset: i64) -> Result<Option<Batch>, ErrorCode> {
+        let offsets = Offset(offset)..self.upper_bound;
+        let read = self.remote.read(&mut self.log.stored, offsets, REMOTE_BYTES, true, self.hides_aborted)?;
+        let Some(read) = read else { return Ok(None) };
+        let mut found = Scanned::new();
+        let mut position = 0;
+        for batch in Batches::new(&read.bytes).flatten() {
+            found.push((*batch.header().bytes(), position));
+            position += batch.bytes().len() as u64;
+        }
+        // The copy keeps an idle queue from holding a whole block of the cache.
+        Ok(self.remember(offset, Source::Remote(Bytes::copy_from_slice(&read.bytes)), &found, &read.aborted))
+    }
+
+    /// Replaces the remembered batches, and returns the one at `offset`.
+    fn remember(
+        &mut self,
+        offset: i64,
+        source: Source,
+        found: &Scanned,
+        aborted: &[AbortedTransaction],
+    ) -> Option<Batch> {
         let batches = &mut self.headers.batches;
         batches.clear();
-        for (header, position) in &found {
+        for (header, position) in found {
             let (header, next) =
                 (parsed(header), batches.back().map_or(offset, |(last, _)| last.offsets.end));
             if next < header.base_offset().0 {
@@ -130,7 +182,7 @@ impl<'a> Reader<'a> {
             }
             let offsets = header.base_offset().0..header.next_offset().0;
             let is_hidden = header.is_control()
-                || is_aborted(&header, &aborted) && !is_planted(Planted::AbortedRecordsShared);
+                || is_aborted(&header, aborted) && !is_planted(Planted::AbortedRecordsShared);
             let is_abort_marker =
                 header.is_control() && aborted.iter().any(|one| one.last_offset == header.base_offset());
             batches.push_back((
@@ -138,13 +190,16 @@ impl<'a> Reader<'a> {
                 *position,
             ));
         }
-        self.headers.file = Some(Arc::downgrade(&slice.file));
-        Ok(self.remembered(offset))
+        self.headers.source = Some(source);
+        self.remembered(offset)
     }
 
     /// Reads the times of the records in the current batch. A batch that cannot be decoded has none.
-    fn inspect(&mut self, offsets: Range<i64>, slice: &FileSlice) -> Result<(), ErrorCode> {
-        let bytes = slice.read().map_err(|_| ErrorCode::KafkaStorageError)?;
+    fn inspect(&mut self, offsets: Range<i64>, part: RecordsPart) -> Result<(), ErrorCode> {
+        let bytes = match part {
+            RecordsPart::File(slice) => slice.read().map_err(|_| ErrorCode::KafkaStorageError)?.into(),
+            RecordsPart::Bytes(bytes) => bytes,
+        };
         (self.headers.inspected, self.headers.times) = (offsets, Vec::new());
         self.inspected_bytes += bytes.len();
         if let Ok(batch) = records::Batch::exact(&bytes)
@@ -171,12 +226,12 @@ impl Log for Reader<'_> {
     }
 
     fn delays(&mut self, wanted: Range<i64>) -> Option<Vec<(i64, u64)>> {
-        let (offsets, slice) = self.current.clone()?;
+        let (offsets, part) = self.current.clone()?;
         if self.headers.inspected != offsets {
             if self.inspected_bytes > INSPECTED_BYTES_MAX {
                 return None;
             }
-            self.inspect(offsets, &slice).map_err(|error| self.error = Some(error)).ok()?;
+            self.inspect(offsets, part).map_err(|error| self.error = Some(error)).ok()?;
         }
         let times = &self.headers.times;
         let from = &times[times.partition_point(|(offset, _)| *offset < wanted.start)..];
@@ -194,13 +249,14 @@ impl Log for Reader<'_> {
     }
 
     fn include(&mut self) {
-        let Some((_, slice)) = self.current.clone() else { return };
-        let is_before = |last: &&mut FileSlice| {
-            Arc::ptr_eq(&last.file, &slice.file) && last.position + last.size == slice.position
-        };
-        match self.included.last_mut().filter(is_before) {
-            Some(last) => last.size += slice.size,
-            None => self.included.push(slice),
+        let Some((_, part)) = self.current.clone() else { return };
+        match (self.included.last_mut(), &part) {
+            (Some(RecordsPart::File(last)), RecordsPart::File(slice))
+                if Arc::ptr_eq(&last.file, &slice.file) && last.position + last.size == slice.position =>
+            {
+                last.size += slice.size;
+            }
+            _ => self.included.push(part),
         }
     }
 }
@@ -211,7 +267,7 @@ fn gap(offsets: Range<i64>) -> Batch {
 
 /// The headers of the first batches in a slice, with their positions. `previous_size` is that of the batch before
 /// the slice, if the group has just read it.
-fn scan(slice: &FileSlice, previous_size: Option<u64>) -> Result<Vec<([u8; HEADER_SIZE], u64)>, ErrorCode> {
+fn scan(slice: &FileSlice, previous_size: Option<u64>) -> Result<Scanned, ErrorCode> {
     let (mut found, mut position, end) = (Vec::new(), slice.position, slice.position + slice.size);
     let (mut buffer, mut last_size) = ([0; WINDOW_BYTES as usize], previous_size.unwrap_or(0));
     let mut budget = WINDOW_BYTES * previous_size.map_or(WINDOWS_AFTER_JUMP, |_| WINDOWS_IN_ORDER);

@@ -335,14 +335,7 @@ fn local_part(rpc: &Rpc, target: TopicIdPartition) -> Part {
             }
         }
         Ask::EndOffset(_) => {
-            let look_up = OffsetLookup {
-                timestamp: LATEST,
-                read_committed: false,
-                is_client: true,
-                allows_follower: false,
-                current_leader_epoch: -1,
-                api_version,
-            };
+            let look_up = OffsetLookup::own(LATEST, -1);
             Part::Partitions(vec![((0, 0), target, PartitionOperation::ListOffset(look_up))])
         }
         Ask::Produce(_, batch) => {

@@ -11,8 +11,6 @@ use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
 
-const NO_TIERED_STORAGE: &str = "tiered storage is not supported";
-
 /// The ignored broker configs, grouped by the reason given in the warning. A trailing `*` matches every name with that
 /// prefix.
 const BROKER: &[(&str, &[&str])] = &[
@@ -43,24 +41,15 @@ const BROKER: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        NO_TIERED_STORAGE,
-        &[
-            "follower.fetch.last.tiered.offset.enable",
-            "remote.fetch.max.wait.ms",
-            "remote.list.offsets.request.timeout.ms",
-            "remote.log.manager.copier.thread.pool.size",
-            "remote.log.manager.copy.max.bytes.per.second",
-            "remote.log.manager.expiration.thread.pool.size",
-            "remote.log.manager.fetch.max.bytes.per.second",
-            "remote.log.manager.task.*",
-            "remote.log.reader.*",
-        ],
+        "a new replica always begins after the uploaded segments",
+        &["follower.fetch.last.tiered.offset.enable"],
     ),
-    ("the indexes of remote segments are cached in memory, with their data", &["remote.log.index.*"]),
     (
-        "the byte rates of tiered storage are not measured in windows",
-        &["remote.log.manager.copy.quota.*", "remote.log.manager.fetch.quota.*"],
+        "a fetch waits for its own maximum time, and the download continues for the next one",
+        &["remote.fetch.max.wait.ms"],
     ),
+    ("remote reads wait for their turn, and are never refused", &["remote.log.reader.max.pending.tasks"]),
+    ("the indexes of remote segments are cached in memory, with their data", &["remote.log.index.*"]),
     (
         "the shards do this work of tiered storage without extra threads",
         &["remote.log.manager.follower.thread.pool.size", "remote.log.manager.thread.pool.size"],
@@ -132,7 +121,6 @@ const METADATA_TOPIC: &[&str] = &[
     "rlmm.config.remote.log.metadata.topic.min.isr",
     "rlmm.config.remote.log.metadata.topic.num.partitions",
     "rlmm.config.remote.log.metadata.topic.replication.factor",
-    "rlmm.config.remote.log.metadata.topic.retention.ms",
 ];
 
 pub(super) fn is_of_plugin(name: &str) -> bool {

@@ -54,6 +54,19 @@ pub struct Position {
     /// before the first fetch, because a fetch can bring the follower into the ISR. But they may be the only copy, so
     /// the fetcher first checks that the leader responds (`Delivery::LeaderAnswers`).
     pub has_uncertain_records: bool,
+    /// Whether the fetcher first asks what the leader has uploaded, because the log is tiered and empty.
+    pub asks_for_uploaded: bool,
+}
+
+/// What a leader has in the object store (KIP-405).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Uploaded {
+    pub log_start_offset: Offset,
+    /// The last uploaded record, or -1, and its leader epoch.
+    pub last_offset: Offset,
+    pub last_epoch: LeaderEpoch,
+    /// True if the leader no longer has the records that the follower needs on its disk.
+    pub is_required: bool,
 }
 
 /// A request to the leader.
@@ -82,6 +95,8 @@ pub enum Delivery {
     /// The leader has responded, so the follower can now truncate the records from `offset` on, which it cannot trust
     /// after a crash.
     LeaderAnswers { id: TopicIdPartition, offset: Offset },
+    /// The follower may skip the records that the leader has uploaded.
+    LeaderUploaded { id: TopicIdPartition, uploaded: Uploaded },
     /// The leader has a newer leader epoch than this follower. The partition is not fetched until newer metadata
     /// arrives.
     Fenced { id: TopicIdPartition },
@@ -98,12 +113,15 @@ enum Wait {
     Fenced,
 }
 
-/// The next request for a partition: it asks for records, or for the leader's log end or log start offset.
+/// The next request for a partition: it asks for records, for the leader's log end or log start offset, or for
+/// the two ends of its uploaded records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum NextRequest {
     Records,
     LeaderEnd,
     LeaderStart,
+    UploadedStart { is_required: bool },
+    UploadedEnd { is_required: bool },
 }
 
 #[derive(Clone, Debug)]
@@ -112,6 +130,8 @@ struct FollowedPartition {
     position: Position,
     wait: Wait,
     next_request: NextRequest,
+    /// The response to `NextRequest::UploadedStart`.
+    uploaded_start: Offset,
     /// Number of consecutive errors.
     failures: u32,
 }
@@ -216,12 +236,24 @@ impl Fetcher {
             None => {
                 let topic = topic.clone();
                 let (wait, next_request) = (Wait::None, NextRequest::Records);
-                self.partitions
-                    .insert(id, FollowedPartition { topic, position, wait, next_request, failures: 0 });
+                self.partitions.insert(
+                    id,
+                    FollowedPartition {
+                        topic,
+                        position,
+                        wait,
+                        next_request,
+                        uploaded_start: Offset::ZERO,
+                        failures: 0,
+                    },
+                );
             }
         }
-        let first =
-            if position.has_uncertain_records { NextRequest::LeaderEnd } else { NextRequest::Records };
+        let first = match position {
+            Position { has_uncertain_records: true, .. } => NextRequest::LeaderEnd,
+            Position { asks_for_uploaded: true, .. } => NextRequest::UploadedStart { is_required: false },
+            _ => NextRequest::Records,
+        };
         self.set_next_request(id, first);
     }
 

@@ -1,18 +1,22 @@
 //! Handles an OFFSET_OUT_OF_RANGE error in a fetch response. The fetcher first asks for the leader's log end offset. If
 //! that is at or beyond the follower's log end offset, it also asks for the leader's log start offset. ListOffsets uses
 //! topic names instead of topic ids, so the results are matched to partitions by name.
+//!
+//! The follower of a tiered partition asks in the same way which records the leader has uploaded.
 
 use std::collections::BTreeMap;
 
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use protocol::messages::{ListOffsetsRequest, ListOffsetsResponse};
 use protocol::{ErrorCode, Str};
-use types::{Offset, TopicIdPartition};
+use types::{LeaderEpoch, Offset, TopicIdPartition};
 
-use super::{Delivery, Fetcher, NextRequest, PendingRequest, Position, Wait};
+use super::{Delivery, Fetcher, NextRequest, PendingRequest, Position, Uploaded, Wait};
 
 const LATEST: i64 = -1;
 const EARLIEST: i64 = -2;
+const LATEST_TIERED: i64 = -5;
 
 impl Fetcher {
     /// Builds a ListOffsets request for either the log end or the log start offset, depending on which of the two the
@@ -23,7 +27,11 @@ impl Fetcher {
         };
         let first = self.seeking.iter().find(ready)?;
         let next_request = self.partitions.get(first)?.next_request;
-        let timestamp = if next_request == NextRequest::LeaderEnd { LATEST } else { EARLIEST };
+        let timestamp = match next_request {
+            NextRequest::LeaderEnd => LATEST,
+            NextRequest::UploadedEnd { .. } => LATEST_TIERED,
+            _ => EARLIEST,
+        };
         let mut asked = BTreeMap::new();
         let mut topics: BTreeMap<Str, Vec<ListOffsetsPartition>> = BTreeMap::new();
         for id in &self.seeking {
@@ -65,7 +73,7 @@ impl Fetcher {
                 }
                 match ErrorCode::from(answer.error_code) {
                     ErrorCode::None => {
-                        deliveries.extend(self.on_offset(id, &position, next_request, Offset(answer.offset)));
+                        deliveries.extend(self.on_offset(id, &position, next_request, answer));
                     }
                     ErrorCode::FencedLeaderEpoch => {
                         self.wait(&id, Wait::Fenced);
@@ -86,10 +94,12 @@ impl Fetcher {
         id: TopicIdPartition,
         position: &Position,
         next_request: NextRequest,
-        offset: Offset,
+        answer: &ListOffsetsPartitionResponse,
     ) -> Option<Delivery> {
-        let followed = self.partitions.get(&id)?;
-        if followed.position != *position || followed.next_request != next_request || offset.0 < 0 {
+        let offset = Offset(answer.offset);
+        let followed = self.partitions.get_mut(&id)?;
+        let is_missing = offset.0 < 0 && !matches!(next_request, NextRequest::UploadedEnd { .. });
+        if followed.position != *position || followed.next_request != next_request || is_missing {
             return None;
         }
         let own_end = position.fetch_offset;
@@ -103,6 +113,20 @@ impl Fetcher {
                 None
             }
             NextRequest::LeaderStart if offset > own_end => Some(Delivery::LeaderStartsAt { id, offset }),
+            NextRequest::UploadedStart { is_required } => {
+                followed.uploaded_start = offset;
+                self.set_next_request(id, NextRequest::UploadedEnd { is_required });
+                None
+            }
+            NextRequest::UploadedEnd { is_required } => {
+                let uploaded = Uploaded {
+                    log_start_offset: followed.uploaded_start,
+                    last_offset: offset,
+                    last_epoch: LeaderEpoch(answer.leader_epoch),
+                    is_required,
+                };
+                Some(Delivery::LeaderUploaded { id, uploaded })
+            }
             // The follower's log end offset is within the leader's offset range, so resume fetching records.
             NextRequest::LeaderStart | NextRequest::Records => {
                 self.set_next_request(id, NextRequest::Records);

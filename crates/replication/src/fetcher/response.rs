@@ -83,6 +83,10 @@ impl Fetcher {
                 self.set_next_request(id, NextRequest::LeaderEnd);
                 None
             }
+            ErrorCode::OffsetMovedToTieredStorage => {
+                self.set_next_request(id, NextRequest::UploadedStart { is_required: true });
+                None
+            }
             ErrorCode::FencedLeaderEpoch => {
                 self.wait(&id, Wait::Fenced);
                 Some(Delivery::Fenced { id })
@@ -99,7 +103,7 @@ impl Fetcher {
         followed.next_request = next_request;
         match next_request {
             NextRequest::Records => self.seeking.remove(&id),
-            NextRequest::LeaderEnd | NextRequest::LeaderStart => self.seeking.insert(id),
+            _ => self.seeking.insert(id),
         };
         self.changed.insert(id);
     }

@@ -28,6 +28,7 @@ fn at(offset: i64) -> Position {
         leader_epoch: LeaderEpoch(4),
         last_fetched_epoch: LeaderEpoch(3),
         has_uncertain_records: false,
+        asks_for_uploaded: false,
     }
 }
 

@@ -140,7 +140,7 @@ impl Log {
 
     /// Clears the first uncertain offset if deletion or truncation has left it outside the range of the log.
     pub(super) fn drop_passed_uncertain_offset(&mut self) {
-        let (start, end) = (self.start_offset, self.end_offset);
+        let (start, end) = (self.local_start_offset(), self.end_offset);
         self.first_uncertain_offset =
             self.first_uncertain_offset.filter(|from| start <= *from && *from < end);
     }

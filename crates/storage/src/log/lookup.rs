@@ -103,6 +103,16 @@ impl Log {
     }
 }
 
+/// The first record of a batch that is at or after `start`, and has at least this timestamp.
+pub fn first_record_since(
+    batch: &[u8],
+    start: Offset,
+    timestamp: i64,
+    decompressed_bytes_max: usize,
+) -> std::result::Result<Option<TimestampAndOffset>, ReadError> {
+    find_record(batch, start, TimestampSearch::AtOrAfter(timestamp), decompressed_bytes_max)
+}
+
 fn find_record(
     bytes: &[u8],
     start: Offset,

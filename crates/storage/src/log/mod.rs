@@ -20,6 +20,7 @@ mod retention;
 mod roll;
 mod snapshots;
 mod swap;
+mod tiered;
 mod transactions;
 mod truncate;
 
@@ -40,10 +41,11 @@ pub use gaps::UNCERTAIN_OFFSET_FILE;
 pub(crate) use gaps::mark_uncertain;
 pub use keep_truncated::{Kept, Truncation};
 pub use kept_records::{KEPT_DIRECTORY_PREFIX, KeepLimits, KeptFiles, RemovedKept};
-pub use lookup::TimestampAndOffset;
+pub use lookup::{TimestampAndOffset, first_record_since};
 pub use open::{LogOptions, Opened};
 pub use read::Read;
 pub use retention::RetentionResult;
+pub use tiered::{SegmentFiles, SegmentSummary, TieredStart};
 
 use crate::config::LogConfig;
 use crate::error::{Error, Result};
@@ -61,6 +63,8 @@ pub struct Log {
     segments: VecDeque<Segment>,
     start_offset: Offset,
     end_offset: Offset,
+    /// See `Log::uploaded_end`.
+    uploaded_end: Offset,
     /// Records and indexes below this offset are synced, and recovery begins here. It is below `start_offset` if
     /// unflushed segments were deleted.
     recovery_point: Offset,
@@ -140,12 +144,18 @@ impl Log {
         &self.config
     }
 
-    /// Replaces the configuration. The new one takes effect at once.
+    /// Replaces the configuration. The new one takes effect at once: a log that is no longer tiered starts with its
+    /// local records.
     pub fn set_config(&mut self, config: Arc<LogConfig>) {
+        let was_tiered = self.is_tiered();
         self.config = config;
+        if was_tiered && !self.is_tiered() {
+            self.uploaded_end = Offset::ZERO;
+            self.set_start_offset(self.first_segment_base());
+        }
     }
 
-    /// The first offset that can be read.
+    /// The first offset that a client can read. In a tiered log it may be in the object store.
     pub fn start_offset(&self) -> Offset {
         self.start_offset
     }

@@ -112,6 +112,7 @@ impl Log {
             segments: listing.logs.iter().map(|base| Segment::existing(*base, 0)).collect(),
             start_offset: options.start_offset,
             end_offset: Offset::ZERO,
+            uploaded_end: Offset::ZERO,
             recovery_point,
             flushed_offset: recovery_point,
             first_uncertain_offset: None,

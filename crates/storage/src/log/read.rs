@@ -38,7 +38,7 @@ impl Log {
         upper_bound: Offset,
         at_least_one: bool,
     ) -> Result<Read, ReadError> {
-        let (start, end) = (self.start_offset, self.end_offset);
+        let (start, end) = (self.local_start_offset(), self.end_offset);
         if offset < start || offset > end {
             return Err(ReadError::OutOfRange { offset, start, end });
         }

@@ -36,7 +36,12 @@ impl Log {
         if self.end_offset < options.start_offset {
             self.truncate_fully_and_start_at(options.start_offset, now_ms)?;
         }
-        let (start, end) = (options.start_offset.max(self.first_segment_base()), self.end_offset);
+        // The checkpoint of a tiered log may be too low. Its leader corrects that from the list of remote segments.
+        let start = match self.is_tiered() {
+            true => options.start_offset,
+            false => options.start_offset.max(self.first_segment_base()),
+        };
+        let end = self.end_offset;
         self.start_offset = start;
         self.epochs.truncate_from_end(end);
         self.epochs.truncate_from_start(start);
@@ -45,7 +50,7 @@ impl Log {
             self.load_producers(now_ms)?;
         }
         self.recovery_point = self.recovery_point.min(end);
-        self.flushed_offset = self.recovery_point.max(start);
+        self.flushed_offset = self.recovery_point.max(self.local_start_offset());
         self.drop_passed_uncertain_offset();
         self.update_uncertain_offset_file(listing)?;
         self.segments.iter_mut().for_each(|segment| segment.close());

@@ -88,14 +88,16 @@ impl Log {
 
     fn count_below_start(&self) -> usize {
         let next_bases = self.segments.iter().skip(1).map(|segment| segment.base);
-        next_bases.take_while(|next| *next <= self.start_offset).count()
+        let closed = next_bases.take_while(|next| *next <= self.start_offset).count();
+        // The records of a tiered log expire by its start offset, also those of the active segment.
+        closed + usize::from(self.is_tiered() && self.start_offset == self.end_offset)
     }
 
     fn count_over_size(&self) -> usize {
-        let Ok(bytes_max) = u64::try_from(self.config.retention_bytes) else { return 0 };
+        let Ok(bytes_max) = u64::try_from(self.config.disk_retention().bytes) else { return 0 };
         let mut over = self.size().saturating_sub(bytes_max);
         let mut fits = |segment: &&Segment| match over.checked_sub(u64::from(segment.size)) {
-            Some(rest) if self.config.retention_bytes >= 0 && over > 0 => {
+            Some(rest) if over > 0 => {
                 over = rest;
                 true
             }
@@ -105,7 +107,7 @@ impl Log {
     }
 
     fn count_over_age(&mut self, now_ms: i64, result: &mut RetentionResult) -> Result<usize> {
-        let retention_ms = self.config.retention_ms;
+        let retention_ms = self.config.disk_retention().ms;
         if retention_ms < 0 || is_planted(Planted::RetentionTimeIgnored) {
             return Ok(0);
         }
@@ -139,6 +141,13 @@ impl Log {
             if self.segments.len() == 1 && !self.roll(now_ms)? {
                 break;
             }
+            if self.is_tiered() && next_base > self.start_offset {
+                // A flush makes the leader epochs of the segment durable, and lets its upload begin.
+                result.awaits_flush |= next_base > self.recovery_point;
+                if next_base > self.recovery_point.min(self.uploaded_end) {
+                    break;
+                }
+            }
             // Only the snapshot at the next base offset remembers the producers of the deleted records.
             if next_base > self.synced_snapshot_base && !self.producers.is_empty() {
                 result.awaits_flush = true;
@@ -151,7 +160,7 @@ impl Log {
             // segment back, and recovery must then check the part of it that was never flushed.
             let start = self.first_segment_base();
             self.flushed_offset = self.flushed_offset.max(start);
-            self.set_start_offset(start);
+            self.set_start_offset(if self.is_tiered() { self.start_offset } else { start });
             let base = segment.base;
             drop(segment);
             self.rename_deleted(base, now_ms)?;

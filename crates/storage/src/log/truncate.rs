@@ -34,7 +34,9 @@ impl Log {
             return Ok(false);
         }
         if offset < self.first_segment_base() {
-            self.truncate_fully_into(offset, now_ms, destination)?;
+            // A tiered log keeps its start offset, or the remote records before `offset` would count as deleted. It
+            // continues from a remote segment, which has the producers that it lacks.
+            self.truncate_fully_into(offset.min(self.start_offset), now_ms, destination)?;
             return Ok(true);
         }
         let index = self.segment_of(offset);
@@ -64,6 +66,7 @@ impl Log {
         self.first_dirty_offset = self.first_dirty_offset.min(self.active_segment_base());
         self.synced_snapshot_base = self.synced_snapshot_base.min(self.active_segment_base());
         self.start_offset = self.start_offset.min(self.end_offset);
+        self.uploaded_end = Offset::ZERO;
         self.epochs.truncate_from_end(self.end_offset);
         self.drop_passed_uncertain_offset();
         if !is_planted(Planted::ProducersKeptAfterTruncation) {
@@ -96,6 +99,7 @@ impl Log {
         self.segments.push_back(segment);
         self.start_offset = offset;
         self.end_offset = offset;
+        self.uploaded_end = Offset::ZERO;
         // The recovery point is not raised, because a power failure may bring the old segments back.
         self.recovery_point = self.recovery_point.min(offset);
         self.flushed_offset = offset;
@@ -109,8 +113,12 @@ impl Log {
 
     /// Empties this log, which is a copy of `original`, and makes it start at `offset`. The state of producers whose
     /// records were deleted is copied from `original`, because it cannot be rebuilt from the remaining records. Without
-    /// that state, a retried batch would be appended a second time.
+    /// that state, a retried batch would be appended a second time. The copy of a log with remote records begins with
+    /// the first local segment.
     pub fn reset_as_copy(&mut self, original: &Log, offset: Offset, now_ms: i64) -> Result<()> {
+        if original.start_offset < original.first_segment_base() {
+            return self.reset_to_tiered_start(original.tiered_start()?, now_ms);
+        }
         self.reset_with_producers(offset, original.producers.as_of(offset), now_ms)
     }
 

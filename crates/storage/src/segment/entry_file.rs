@@ -4,7 +4,7 @@
 use std::io::IoSlice;
 use std::sync::Arc;
 
-use platform::{File, OpenMode};
+use platform::{File, FileSlice, OpenMode};
 use types::Offset;
 
 use super::folder::Folder;
@@ -85,6 +85,18 @@ impl<const N: usize> EntryFile<N> {
         let read = self.open_file(folder)?.read_at(&mut entry, u64::from(at) * N as u64);
         let read = read.at_path(|| folder.file_path(self.base, self.suffix))?;
         Ok((read == N).then_some(entry))
+    }
+
+    /// All entries, as the file has them once it is written.
+    pub(crate) fn read_all(&mut self, folder: &Folder) -> Result<Vec<u8>> {
+        let size = u64::from(self.written_len(folder)?) * N as u64;
+        let mut bytes = Vec::new();
+        if size > 0 {
+            let written = FileSlice { file: Arc::clone(self.open_file(folder)?), position: 0, size };
+            bytes = written.read().at_path(|| folder.file_path(self.base, self.suffix))?;
+        }
+        bytes.extend_from_slice(self.unwritten_bytes());
+        Ok(bytes)
     }
 
     pub(crate) fn last(&mut self, folder: &Folder) -> Result<Option<[u8; N]>> {

@@ -45,6 +45,15 @@ impl AbortedTransaction {
         self.encode() == [0; ENTRY]
     }
 
+    /// Decodes a whole `.txnindex` file. `None` if it is damaged.
+    pub fn decode_all(bytes: &[u8]) -> Option<Vec<AbortedTransaction>> {
+        let (entries, rest) = bytes.as_chunks::<ENTRY>();
+        if !rest.is_empty() {
+            return None;
+        }
+        entries.iter().map(|entry| AbortedTransaction::decode(entry)).collect()
+    }
+
     fn decode(bytes: &[u8]) -> Option<AbortedTransaction> {
         let (version, numbers) = bytes.split_first_chunk()?;
         let mut numbers =

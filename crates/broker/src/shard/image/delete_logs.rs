@@ -25,6 +25,7 @@ impl Shard {
         self.wake_watchers(turn, slot);
         self.cancel_move(turn, id);
         self.cleaner.forget(id);
+        self.untrack_remote(id);
         let Some(partition) = self.partitions.remove(id) else { return };
         self.logs.checkpoints.on_log_removed(partition.log.stored.partition().clone());
         if is_planted(Planted::DeletedDirectoryReused) {

@@ -66,6 +66,7 @@ impl Shard {
         }
         self.remove_old_checkpoints(turn);
         self.configure_cleaner(turn);
+        self.configure_remote(turn);
         self.logs.lost.on_image();
         self.send_log_reports(turn);
         self.send_sizes(turn, &old);
@@ -79,6 +80,7 @@ impl Shard {
             self.on_acls_changed(turn);
         }
         for topic_id in &changes.topics_deleted {
+            self.note_deleted_topic(old, *topic_id);
             self.logs.moves.forget_topic(*topic_id);
             let opened = self.partitions.of_topic(*topic_id).map(|(id, _)| *id);
             let unopened = self.logs.found.keys().copied().filter(|id| id.topic_id == *topic_id);
@@ -178,6 +180,7 @@ impl Shard {
         if assigned == LeadershipChange::NewLeader && is_planted(Planted::TruncatedToHighWatermark) {
             self.truncate_to_high_watermark(turn, slot);
         }
+        self.assign_remote(turn, slot, begins);
         self.follow(slot);
         self.report_log(id, &state);
         self.resume_move(turn, &id);

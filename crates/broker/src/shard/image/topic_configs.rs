@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use actor::message::CheckpointKind;
 use metadata::configs::TopicConfig;
+use metadata::configs::topic::can_be_tiered;
 use types::Uuid;
 
 use crate::log::storage_config;
@@ -23,7 +25,10 @@ impl Shard {
         {
             return configs.clone();
         }
-        let config = Arc::new(self.cluster.topic_config(name));
+        let mut config = self.cluster.topic_config(name);
+        // Kafka accepts the key for its internal topics, but never tiers them.
+        config.remote_storage_enable &= can_be_tiered(name);
+        let config = Arc::new(config);
         self.validation.is_used |= config.validates_schemas();
         let for_log = storage_config(&config, self.cluster.producer_id_expiration_ms());
         let configs = TopicConfigs { config, for_log: Arc::new(for_log) };
@@ -33,6 +38,7 @@ impl Shard {
 
     /// Applies the current configuration to these partitions.
     pub(super) fn reconfigure(&mut self, turn: &mut Turn, slots: Vec<Slot>) {
+        let mut has_new_tiered_log = false;
         for slot in slots {
             let Some(partition) = self.partitions.at(slot) else { continue };
             let (topic_id, name) = (partition.id.topic_id, partition.topic.clone());
@@ -43,6 +49,7 @@ impl Shard {
                 if let Some(future) = &mut partition.future {
                     future.log.set_config(Arc::clone(&for_log));
                 }
+                has_new_tiered_log |= for_log.local_retention.is_some() && !partition.log.stored.is_tiered();
                 partition.log.stored.set_config(for_log);
                 partition.config = config;
                 self.cleaner.on_configured(partition);
@@ -50,7 +57,12 @@ impl Shard {
                 partition.advance_high_watermark(turn.now);
                 self.partitions.mark_changed(slot);
                 self.schedule_flush(turn, slot, 0, false);
+                self.assign_remote(turn, slot, false);
             }
+        }
+        // Once it is tiered, a log no longer takes its start offset from its first segment.
+        if has_new_tiered_log {
+            self.checkpoint_at_once(turn, CheckpointKind::LogStart);
         }
     }
 }

@@ -183,7 +183,9 @@ impl Shard {
             let offset = match kind {
                 CheckpointKind::RecoveryPoint => log.recovery_point(),
                 CheckpointKind::HighWatermark => partition.replica.high_watermark(),
-                CheckpointKind::LogStart if log.start_offset() > log.first_segment_base() => {
+                CheckpointKind::LogStart
+                    if log.is_tiered() || log.start_offset() > log.first_segment_base() =>
+                {
                     // If a power loss left the log shorter than this offset, recovery would empty the log and forget
                     // its producers.
                     log.start_offset().min(log.flushed_offset())

@@ -232,11 +232,11 @@ impl Shard {
     pub(crate) fn truncate_future(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
         let Some(partition) = self.partitions.get_mut(id) else { return };
         let Some(future) = &mut partition.future else { return };
-        let (start, end) = (partition.log.log_start_offset(), partition.log.log_end_offset());
+        let (start, end) = (partition.log.local_start_offset(), partition.log.log_end_offset());
         let directory = future.directory;
         let now_ms = turn.now.wall_ms;
         let cut = match future.log.end_offset() {
-            at if at < start || future.log.start_offset() > end => {
+            at if at < start || future.log.local_start_offset() > end => {
                 future.log.reset_as_copy(&partition.log.stored, start, now_ms).map_err(ReadError::Storage)
             }
             at if at > end => future.log.truncate_to(end, now_ms).map(drop),
@@ -327,7 +327,7 @@ impl Shard {
         // The replica's log starts within a batch, so the future log has to start at the beginning of that batch.
         if let Err(AppendError::OutOfOrder { offset, end }) = &appended
             && offset < end
-            && future.log.start_offset() == *end
+            && future.log.local_start_offset() == *end
         {
             let emptied = future.log.reset_as_copy(&partition.log.stored, *offset, now_ms);
             appended = emptied
@@ -512,7 +512,7 @@ impl Shard {
         if partition.replica.is_leader() {
             future.log.begin_epoch(epoch);
         }
-        partition.replica.on_log_replaced(future.log.start_offset(), future.log.end_offset());
+        partition.replica.on_log_replaced(future.log.local_start_offset(), future.log.end_offset());
         future.log.on_high_watermark(partition.replica.high_watermark());
         let log_name = future.log.partition().clone();
         let from = std::mem::replace(&mut partition.directory, to);

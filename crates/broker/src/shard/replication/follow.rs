@@ -128,6 +128,7 @@ impl Shard {
             leader_epoch: partition.replica.leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch(),
             has_uncertain_records: log.stored.first_uncertain_offset().is_some(),
+            asks_for_uploaded: partition.asks_for_uploaded(),
         };
         fetcher.set(id, &partition.topic, position);
         if partition.must_wait_to_fetch() {
@@ -242,6 +243,7 @@ impl Shard {
         | Delivery::LeaderStartsAt { id, .. }
         | Delivery::LeaderDeleted { id, .. }
         | Delivery::LeaderAnswers { id, .. }
+        | Delivery::LeaderUploaded { id, .. }
         | Delivery::Fenced { id }) = &delivery;
         let Some(slot) = self.partitions.slot(id) else { return };
         match delivery {
@@ -261,6 +263,7 @@ impl Shard {
             Delivery::LeaderAnswers { offset, .. } => {
                 self.truncate_follower_log(turn, slot, offset, Reason::Uncertain);
             }
+            Delivery::LeaderUploaded { uploaded, .. } => self.on_leader_uploaded(turn, slot, uploaded),
             Delivery::Fenced { .. } => {
                 let Some(partition) = self.partitions.at(slot) else { return };
                 let (name, epoch) = (partition.name(), partition.replica.leader_epoch);
@@ -379,7 +382,7 @@ impl Shard {
         self.retry_later(turn, slot);
     }
 
-    pub(super) fn retry_later(&mut self, turn: &Turn, slot: Slot) {
+    pub(crate) fn retry_later(&mut self, turn: &Turn, slot: Slot) {
         let Some(partition) = self.partitions.at(slot) else { return };
         let fetcher =
             partition.following.and_then(|leader| self.replication.following.fetchers.get_mut(&leader));
@@ -388,7 +391,7 @@ impl Shard {
         }
     }
 
-    pub(super) fn pause_following(&mut self, slot: Slot, until_us: u64) {
+    pub(crate) fn pause_following(&mut self, slot: Slot, until_us: u64) {
         let Some(partition) = self.partitions.at(slot) else { return };
         let fetcher =
             partition.following.and_then(|leader| self.replication.following.fetchers.get_mut(&leader));
@@ -399,7 +402,7 @@ impl Shard {
 
     pub(crate) fn on_log_replaced(&mut self, turn: &mut Turn, slot: Slot, recovery_point: Offset) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
-        let (start, end) = (partition.log.log_start_offset(), partition.log.log_end_offset());
+        let (start, end) = (partition.log.local_start_offset(), partition.log.log_end_offset());
         partition.replica.on_log_replaced(start, end);
         partition.log.on_high_watermark(partition.replica.high_watermark());
         let (directory, id) = (partition.directory, partition.id);

@@ -55,7 +55,7 @@ impl Shard {
     ) -> Answer {
         let mut elsewhere = Vec::new();
         for (owner, operations) in parts {
-            if owner == self.id {
+            if owner == self.id && !self.needs_remote_lookup(&operations) {
                 let outcomes = self.run_operations(turn, operations);
                 handlers::fill(&mut response, PartReply::Partitions(outcomes));
             } else {
@@ -79,6 +79,9 @@ impl Shard {
             Part::ReplicaFetch(part) => handlers::replica_fetch::run_part(self, turn, origin, part),
             Part::DeleteRecords(part) => handlers::delete_records::run_part(self, turn, origin, part),
             Part::Markers(part) => handlers::write_txn_markers::run_part(self, turn, origin, part),
+            Part::Partitions(operations) if self.needs_remote_lookup(&operations) => {
+                self.begin_remote_lookups(turn, origin, &operations);
+            }
             Part::Partitions(operations) => {
                 let outcomes = self.run_operations(turn, operations);
                 self.reply_part(turn, origin, PartReply::Partitions(outcomes));
@@ -117,6 +120,7 @@ impl Shard {
     }
 
     pub(crate) fn on_part_reply(&mut self, turn: &mut Turn, id: WorkId, reply: PartReply) {
+        let Some(reply) = self.remote.on_part_reply(id, reply) else { return };
         let reply = match reply {
             PartReply::Fetch(outcomes) => return handlers::fetch::on_reply(self, turn, id, outcomes),
             PartReply::ReplicaFetch(outcomes) => {

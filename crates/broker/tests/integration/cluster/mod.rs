@@ -2,6 +2,7 @@
 //! connections between them, and a fake controller that publishes metadata images and answers AlterPartition. Events
 //! are handled immediately and in order. A stopped node does not run and cannot be reached.
 
+pub mod bucket;
 pub mod committed;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,6 +60,7 @@ pub struct Cluster {
     pub properties: Vec<(String, String)>,
     pub settings: Settings,
     pub racks: bool,
+    pub bucket: bucket::Bucket,
     /// For each node, the size of the last range that it has dropped from the page cache.
     pub uncached: BTreeMap<i32, u64>,
     /// The same for the ranges that it has begun to write, but keeps cached.
@@ -132,6 +134,7 @@ impl Cluster {
             properties: Vec::new(),
             settings,
             racks,
+            bucket: Default::default(),
             shards,
             directories,
             metadata_version,
@@ -460,6 +463,7 @@ impl Cluster {
     pub fn run(&mut self) {
         loop {
             let mut busy = false;
+            self.events.extend(self.bucket.take_timeouts(self.now));
             while let Some((node, shard, event)) = self.events.pop_front() {
                 self.step(node, shard, event);
                 busy = true;
@@ -574,6 +578,10 @@ impl Cluster {
                 }
                 Effect::WakeAt { monotonic_us } => {
                     self.nodes.get_mut(&node).unwrap().wake_at[shard] = monotonic_us;
+                }
+                Effect::Store(call) => {
+                    let reply = self.bucket.call(self.now, node, shard, *call);
+                    self.events.extend(reply.map(|reply| (node, shard, Event::Stored(Box::new(reply)))));
                 }
                 Effect::Uncache(slice) => drop(self.uncached.insert(node, slice.size)),
                 Effect::WriteBack(slice) => drop(self.written_back.insert(node, slice.size)),

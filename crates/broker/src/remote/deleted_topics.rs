@@ -1,0 +1,136 @@
+//! Removes the objects of deleted topics. A broker that sees a tiered topic being deleted records that for each of its
+//! partitions in `__remote_log_metadata`. The leader of that topic's partition then deletes the segments.
+//!
+//! That a topic is merely unknown is never a reason: the metadata of the cluster may be old, or lost.
+
+use std::collections::BTreeMap;
+
+use metadata::image::{ConfigResource, MetadataImage};
+use protocol::{ErrorCode, Str};
+use tiering::{Change, MetadataRecord, metadata_partition};
+use types::{TopicIdPartition, Uuid};
+
+use super::job::JobId;
+use super::rpcs::{Ask, Purpose};
+use super::tracked::Tracked;
+use crate::routing::shard_of;
+use crate::shard::{Shard, Turn};
+
+/// The states of Kafka's record for the deletion of a partition.
+const DELETION_MARKED: i8 = 0;
+const DELETION_STARTED: i8 = 1;
+pub(super) const DELETION_FINISHED: i8 = 2;
+
+const RETRY_MS: i64 = 1_000;
+
+/// The deletions that this shard has seen, but not yet recorded.
+#[derive(Debug, Default)]
+pub(super) struct Deletions {
+    waiting: BTreeMap<TopicIdPartition, Str>,
+    sent: BTreeMap<TopicIdPartition, Str>,
+    not_before_us: u64,
+}
+
+impl Deletions {
+    pub fn next_deadline(&self) -> Option<u64> {
+        (!self.waiting.is_empty()).then_some(self.not_before_us)
+    }
+
+    pub fn on_written(&mut self, turn: &Turn, id: TopicIdPartition, error: ErrorCode) {
+        if let Some(topic) = self.sent.remove(&id)
+            && error.is_error()
+        {
+            self.waiting.insert(id, topic);
+            self.not_before_us = turn.after_ms(RETRY_MS);
+        }
+    }
+}
+
+impl Shard {
+    /// Called for a deleted topic, before its logs are removed. The replicas of a partition and those of its metadata
+    /// all record the deletion, so that it is lost only if all of them stop within that moment.
+    pub(crate) fn note_deleted_topic(&mut self, old: &MetadataImage, topic_id: Uuid) {
+        let Some((metadata_id, count)) = self.remote.metadata_topic.filter(|_| !self.stopping) else {
+            return;
+        };
+        let Some(topic) = old.topics.by_id(topic_id) else { return };
+        let configs = old.properties(&ConfigResource::topic(&topic.name));
+        let is_set =
+            |name: &&str| configs.get(*name).is_some_and(|text| text.trim().eq_ignore_ascii_case("true"));
+        let was_tiered = ["remote.storage.enable", "remote.log.delete.on.disable"].iter().any(is_set);
+        let node = self.node.node_id.0;
+        for (&partition, state) in topic.partitions.iter() {
+            let id = TopicIdPartition { topic_id, partition };
+            let metadata = old.topics.partition(metadata_id, metadata_partition(&id, count));
+            let is_witness =
+                state.replicas.contains(&node) || metadata.is_some_and(|one| one.replicas.contains(&node));
+            let is_own = shard_of(&id, self.node.shards) == self.id;
+            if was_tiered && is_witness && is_own || self.remote.partitions.contains_key(&id) {
+                self.remote.deletions.waiting.insert(id, topic.name.clone());
+            }
+        }
+    }
+
+    pub(super) fn record_topic_deletions(&mut self, turn: &Turn) {
+        if self.remote.deletions.next_deadline().is_none_or(|deadline| deadline > turn.now.monotonic_us) {
+            return;
+        }
+        let waiting = std::mem::take(&mut self.remote.deletions.waiting);
+        let Some((_, count)) = self.remote.metadata_topic else { return };
+        for (id, topic) in waiting {
+            let record = MetadataRecord {
+                topic: topic.to_string(),
+                partition: id,
+                broker: self.node.node_id,
+                event_ms: turn.now.wall_ms,
+                change: Change::PartitionDeletion { state: DELETION_MARKED },
+            };
+            self.remote.deletions.sent.insert(id, topic);
+            let ask = Ask::append(std::iter::once(record));
+            self.remote.send_rpc(metadata_partition(&id, count), ask, Purpose::TopicDeletion(id));
+        }
+    }
+
+    /// Called when a feed has reached its end. Tracks exactly those deleted partitions that this shard must remove.
+    pub(super) fn adopt_deleted_partitions(&mut self, turn: &Turn, feed: i32) {
+        let sweeps = self.sweeps(feed);
+        let Some(state) = self.remote.feeds.get(&feed) else { return };
+        let is_ours = |id: &TopicIdPartition| sweeps && state.deleted.contains_key(id);
+        let is_adopted =
+            |id: &TopicIdPartition| self.remote.partitions.get(id).is_some_and(|one| one.is_topic_deleted);
+        let ended: Vec<_> = state.all_members().filter(|id| is_adopted(id) && !is_ours(id)).collect();
+        let is_new = |id: &TopicIdPartition| {
+            sweeps
+                && self.cluster.topic_by_id(id.topic_id).is_none()
+                && !self.remote.partitions.contains_key(id)
+        };
+        let new: Vec<_> =
+            state.deleted.iter().filter(|(id, _)| is_new(id)).map(|(id, name)| (*id, name.clone())).collect();
+        for id in ended {
+            self.untrack_remote(&id);
+        }
+        for (id, topic) in new {
+            let mut tracked = Tracked::new(topic);
+            tracked.is_topic_deleted = true;
+            self.remote.partitions.insert(id, tracked);
+            self.attach_to_feed(turn, id);
+            self.set_leadership(turn.now.monotonic_us, id, true);
+        }
+    }
+
+    /// Records that a deleted partition has no segments left. It waits for a while first, because the partition's
+    /// leader may have begun an upload just before it learned of the deletion.
+    pub(super) fn finish_deleted_partition(&mut self, turn: &Turn, job: JobId) {
+        let Some(tracked) = self.remote.partitions.get(&job.partition) else { return };
+        let Some(leadership) = &tracked.leadership else { return };
+        let waited_ms = (turn.now.monotonic_us.saturating_sub(leadership.last_abandoned_us) / 1000) as i64;
+        if tracked.is_topic_deleted
+            && tracked.remote.segments().is_empty()
+            && waited_ms > self.remote.settings().request_timeout_ms
+        {
+            let changes =
+                [DELETION_STARTED, DELETION_FINISHED].map(|state| Change::PartitionDeletion { state });
+            self.write_for_job(turn, job, changes.into());
+        }
+    }
+}

@@ -1,0 +1,125 @@
+//! Deletes remote segments that no log needs:
+//!
+//! DELETE_SEGMENT_STARTED -> the objects -> DELETE_SEGMENT_FINISHED
+//!
+//! Objects are deleted only for segments whose first record has been read back. A later leader continues from there.
+
+use tiering::layout::ObjectKeys;
+use tiering::store::{StoreError, StoreRequest};
+use tiering::{Change, RemoteSegment, SegmentState};
+use types::{TopicIdPartition, Uuid};
+
+use super::check::leader_view;
+use super::job::{Job, JobId, JobKind};
+use super::status::Activity;
+use crate::shard::{Shard, Turn};
+
+/// The segments of one write, and of one call. S3 deletes up to 1,000 objects with one request.
+const SEGMENTS_MAX: usize = 300;
+
+#[derive(Debug, Default)]
+pub(super) struct Expiry {
+    pub job: Job,
+    /// False if nothing has changed since the last search found nothing.
+    pub may_have_work: bool,
+    /// The segments of the running call.
+    deleting: Vec<Uuid>,
+}
+
+fn updates(ids: impl IntoIterator<Item = Uuid>, state: SegmentState) -> Vec<Change> {
+    ids.into_iter().map(|id| Change::Update { id, state, custom_metadata: None }).collect()
+}
+
+impl Shard {
+    pub(super) fn advance_expiry(&mut self, turn: &mut Turn, id: TopicIdPartition) {
+        if !self.continue_expiry(turn, id) {
+            self.remote.release_slot(id, JobKind::Expire);
+        }
+    }
+
+    /// Takes the next step if there is one. Returns true if the partition holds or awaits a permit.
+    fn continue_expiry(&mut self, turn: &mut Turn, id: TopicIdPartition) -> bool {
+        let Some(round) = self.remote.leader_round(&id) else { return false };
+        let Some(tracked) = self.remote.partitions.get(&id) else { return false };
+        let Some(leadership) = &tracked.leadership else { return false };
+        let expiry = &leadership.expiry;
+        if !expiry.may_have_work || !expiry.job.can_continue(round, turn.now.monotonic_us) {
+            return !expiry.deleting.is_empty();
+        }
+        let job = JobId { partition: id, term: leadership.term, kind: JobKind::Expire };
+        let started =
+            tracked.remote.segments().iter().filter(|segment| segment.state == SegmentState::DeleteStarted);
+        let mut ids = Vec::new();
+        let mut keys = Vec::new();
+        for segment in started.take(SEGMENTS_MAX) {
+            let ObjectKeys { log, indexes, manifest } =
+                ObjectKeys::new(&self.remote.settings().key_prefix, &tracked.topic, &id, segment);
+            ids.push(segment.id);
+            keys.extend([manifest, indexes, log]);
+        }
+        if ids.is_empty() {
+            self.begin_deletions(turn, job);
+            return false;
+        }
+        let max = self.remote.settings().deletions_max;
+        if self.remote.expire_slots.acquire(id, max)
+            && let Some(leadership) = self.remote.leadership(job)
+        {
+            leadership.expiry.deleting = ids;
+            self.remote.call_for_job(turn, job, StoreRequest::Delete { keys }, 0);
+        }
+        true
+    }
+
+    fn begin_deletions(&mut self, turn: &mut Turn, job: JobId) {
+        let ids = self.unneeded_segments(turn, job.partition).unwrap_or_default();
+        if !ids.is_empty() {
+            return self.write_for_job(turn, job, updates(ids, SegmentState::DeleteStarted));
+        }
+        let Some(tracked) = self.remote.partitions.get_mut(&job.partition) else { return };
+        tracked.problems.clear(Activity::Expire);
+        if let Some(leadership) = &mut tracked.leadership {
+            leadership.expiry.may_have_work = false;
+            leadership.expiry.job.on_success();
+        }
+        self.finish_deleted_partition(turn, job);
+    }
+
+    fn unneeded_segments(&mut self, turn: &Turn, id: TopicIdPartition) -> Option<Vec<Uuid>> {
+        let settings = self.remote.settings.as_ref()?;
+        let tracked = self.remote.partitions.get_mut(&id)?;
+        let leadership = tracked.leadership.as_ref()?;
+        let current = leadership.copy.segment_id();
+        let waited_ms = (turn.now.monotonic_us.saturating_sub(leadership.last_abandoned_us) / 1000) as i64;
+        // An object whose upload ended after its deletion would stay forever.
+        let is_abandoned = |segment: &RemoteSegment| {
+            Some(segment.id) != current && waited_ms > settings.timeout_ms(segment.size.into())
+        };
+        if tracked.is_topic_deleted {
+            let all = tracked.remote.segments().iter();
+            let unneeded =
+                all.filter(|segment| segment.state == SegmentState::CopyFinished || is_abandoned(segment));
+            return Some(unneeded.take(SEGMENTS_MAX).map(|segment| segment.id).collect());
+        }
+        let partition = self.partitions.get(&id).filter(|partition| !partition.offline)?;
+        tracked.update_chain(&partition.log.stored);
+        let view = leader_view(tracked, partition, turn.now.wall_ms);
+        (!view.is_outdated())
+            .then(|| view.unneeded(is_abandoned).take(SEGMENTS_MAX).map(|segment| segment.id).collect())
+    }
+
+    pub(super) fn on_objects_deleted(&mut self, turn: &mut Turn, job: JobId, result: Result<(), StoreError>) {
+        let Some(leadership) = self.remote.leadership(job) else { return };
+        leadership.expiry.job.on_call_done();
+        let ids = std::mem::take(&mut leadership.expiry.deleting);
+        self.remote.release_slot(job.partition, JobKind::Expire);
+        self.remote.count(&job.partition, |counters| {
+            counters.delete_requests += ids.len() as u64;
+            counters.delete_errors += u64::from(result.is_err());
+        });
+        match result {
+            Ok(()) => self.write_for_job(turn, job, updates(ids, SegmentState::DeleteFinished)),
+            Err(error) => self.fail_job(turn, job, Some(format!("cannot delete expired segments: {error}"))),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! A downloaded range of a segment that consists of whole batches.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use records::Batches;
+use types::Offset;
+
+/// A search scans at most about this many bytes of batch headers.
+const MARK_INTERVAL: usize = 16 << 10;
+
+#[derive(Clone, Debug)]
+pub(super) struct Block {
+    bytes: Bytes,
+    /// The base offsets and positions of some batches.
+    marks: Vec<(Offset, usize)>,
+    /// The offset after the last batch.
+    pub end_offset: Offset,
+}
+
+/// Consecutive batches of a block.
+pub(super) struct Selection {
+    pub bytes: Bytes,
+    pub end_offset: Offset,
+    /// The position after the batches, as a part of the block: from 0 to 1.
+    pub progress: f32,
+    pub has_transactions: bool,
+}
+
+impl Block {
+    /// Fails unless the bytes are whole batches in order, within `offsets`.
+    pub fn new(bytes: Bytes, offsets: Range<Offset>) -> Result<Block, String> {
+        let mut marks: Vec<(Offset, usize)> = Vec::new();
+        let mut end_offset = offsets.start;
+        let mut position = 0;
+        for batch in Batches::new(&bytes) {
+            let batch = batch.map_err(|error| error.to_string())?;
+            if batch.base_offset() < end_offset
+                || batch.last_offset_delta() < 0
+                || batch.last_offset() >= offsets.end
+            {
+                return Err(format!("a batch has the unexpected offset {}", batch.base_offset()));
+            }
+            if marks.last().is_none_or(|last| position - last.1 >= MARK_INTERVAL) {
+                marks.push((batch.base_offset(), position));
+            }
+            end_offset = batch.next_offset();
+            position += batch.bytes().len();
+        }
+        if position != bytes.len() {
+            return Err("a batch is cut off, or the offset index is wrong".to_owned());
+        }
+        Ok(Block { bytes, marks, end_offset })
+    }
+
+    pub fn size(&self) -> usize {
+        self.bytes.len()
+    }
+
+    /// The batches from the one with `offsets.start` on that end within `offsets`, up to `bytes_max`. With
+    /// `at_least_one`, the first may be larger.
+    pub fn select(&self, offsets: Range<Offset>, bytes_max: u64, at_least_one: bool) -> Selection {
+        let mark = self.marks.partition_point(|mark| mark.0 <= offsets.start).saturating_sub(1);
+        let mut start = self.marks.get(mark).map_or(0, |mark| mark.1);
+        let mut end = start;
+        let mut end_offset = offsets.start;
+        let mut has_transactions = false;
+        for batch in Batches::new(&self.bytes[start..]).flatten() {
+            let next = end + batch.bytes().len();
+            if batch.last_offset() < offsets.start {
+                (start, end) = (next, next);
+                continue;
+            }
+            let fits = (next - start) as u64 <= bytes_max || at_least_one && start == end;
+            if batch.last_offset() >= offsets.end || !fits {
+                break;
+            }
+            end = next;
+            end_offset = batch.next_offset();
+            has_transactions |= batch.is_transactional();
+        }
+        let progress = if end == self.size() { 1.0 } else { (end as f32 / self.size() as f32).min(0.99) };
+        Selection { bytes: self.bytes.slice(start..end), end_offset, progress, has_transactions }
+    }
+}

@@ -1,0 +1,103 @@
+//! What the leader of a tiered partition deletes. Retention first moves the log start offset, and a segment is deleted
+//! when the log no longer needs it. Nothing is deleted because of something that the list of segments lacks.
+
+use storage::{Retention, SegmentSummary};
+use types::Offset;
+
+use crate::chain::{Chain, Lineage};
+use crate::remote_log::RemoteLog;
+use crate::segment::{RemoteSegment, SegmentState};
+
+/// A partition as its leader knows it, after it has read `__remote_log_metadata` to the end.
+pub struct LeaderView<'a> {
+    pub remote: &'a RemoteLog,
+    pub chain: &'a Chain,
+    pub lineage: Lineage<'a>,
+    pub start_offset: Offset,
+    pub local_start_offset: Offset,
+    pub retention: Retention,
+    pub now_ms: i64,
+}
+
+impl<'a> LeaderView<'a> {
+    /// True if a later leader has uploaded something. This leader must then change nothing.
+    pub fn is_outdated(&self) -> bool {
+        let latest = self.lineage.epochs.last().map(|entry| entry.0);
+        self.remote.segments().iter().any(|segment| segment.epochs.last().map(|entry| entry.0) > latest)
+    }
+
+    /// The first offset that still exists. It is above the log start offset if this replica has missed a move of that
+    /// offset. It never passes an uploaded segment, even one that does not seem to belong to the log.
+    pub fn first_existing_offset(&self) -> Offset {
+        let mut kept = self.remote.finished().filter(|segment| segment.end_offset >= self.start_offset);
+        let first = kept.next().map_or(self.local_start_offset, |segment| segment.start_offset);
+        first.clamp(self.start_offset, self.local_start_offset)
+    }
+
+    /// The log start offset that `retention.ms` and `retention.bytes` demand, for remote and local records together.
+    /// Each record counts at most once (KAFKA-20732): the local segments count for everything that is on the disk, and a
+    /// remote segment that overlaps another counts as empty.
+    pub fn retained_start(&self, local: &[SegmentSummary], high_watermark: Offset) -> Offset {
+        let mut parts = Vec::new();
+        for link in self.chain.all_links_from(self.start_offset) {
+            if link.from >= self.local_start_offset {
+                break;
+            }
+            let segment = &self.remote.segments()[link.index];
+            let end = link.to.min(self.local_start_offset);
+            let is_alone =
+                (link.from == segment.start_offset || parts.is_empty()) && end > segment.end_offset;
+            let size = if is_alone { segment.size } else { 0 };
+            parts.push(SegmentSummary {
+                base: link.from,
+                end,
+                size,
+                max_timestamp_ms: segment.max_timestamp_ms,
+            });
+        }
+        parts.extend(local.iter().filter(|segment| segment.end > self.start_offset && segment.size > 0));
+        let mut later_bytes: u64 = parts.iter().map(|part| u64::from(part.size)).sum();
+        let mut start = self.start_offset;
+        for part in parts {
+            later_bytes -= u64::from(part.size);
+            let is_over_size = u64::try_from(self.retention.bytes).is_ok_and(|bytes| later_bytes >= bytes);
+            if part.end > high_watermark || !(is_over_size || self.is_expired(part.max_timestamp_ms)) {
+                break;
+            }
+            start = part.end;
+        }
+        start
+    }
+
+    fn is_expired(&self, timestamp_ms: i64) -> bool {
+        self.retention.ms >= 0
+            && timestamp_ms >= 0
+            && self.now_ms.saturating_sub(timestamp_ms) > self.retention.ms
+    }
+
+    /// The segments that the log does not need, oldest first. `is_abandoned` says that an unfinished upload has ended.
+    pub fn unneeded(
+        &self,
+        is_abandoned: impl Fn(&RemoteSegment) -> bool,
+    ) -> impl Iterator<Item = &'a RemoteSegment> {
+        let has_all_epochs = self.lineage.epochs.first().is_some_and(|first| first.1 <= self.start_offset);
+        let uploaded_end = self.chain.uploaded_end(self.start_offset);
+        self.remote.segments().iter().filter(move |segment| {
+            let is_below_start = segment.end_offset < self.start_offset;
+            let ends_by =
+                |end| has_all_epochs && self.lineage.common_end(segment).is_none_or(|common| common <= end);
+            match segment.state {
+                // The records of a lost leader are kept as long as they would have been, since they are the only copy.
+                SegmentState::CopyFinished => {
+                    is_below_start || self.is_expired(segment.max_timestamp_ms) && ends_by(self.start_offset)
+                }
+                // A former leader can still finish it just before the deletion begins, and replicas then delete their
+                // local copies. So other segments must have its records.
+                SegmentState::CopyStarted => {
+                    is_abandoned(segment) && (is_below_start || ends_by(uploaded_end))
+                }
+                SegmentState::DeleteStarted | SegmentState::DeleteFinished => false,
+            }
+        })
+    }
+}
