@@ -157,6 +157,38 @@ tests:
       - {eval_time: 31m, exp_samples: [{labels: '{alertname="BarnabasServiceFailed"}', value: 1}], expr: *firing }
   - interval: 1m
     input_series:
+      - series: 'barnabas_remote_failing_partitions{job="barnabas",instance="a"}'
+        values: 0x29 2x60
+      - series: 'barnabas_remote_failure_info{job="barnabas",instance="a",reason="t-0: access is denied"}'
+        values: _x30 1x60
+    promql_expr_test:
+      - {eval_time: 31m, exp_samples: [], expr: *firing }
+    alert_rule_test:
+      - eval_time: 32m
+        alertname: BarnabasTieredStorageFailing
+        exp_alerts:
+          - exp_labels: {job: barnabas, instance: a, severity: warning}
+            exp_annotations: {summary: "Tiered storage fails on a: t-0: access is denied"}
+  - interval: 1m
+    input_series:
+      - series: 'kafka_server_brokertopicmetrics_remotecopylagbytes{job="barnabas",instance="a",topic="growing"}'
+        values: 0x29 10+10x60
+      - series: 'kafka_server_brokertopicmetrics_remotecopylagbytes{job="barnabas",instance="a",topic="shrinking"}'
+        values: 900-10x90
+      - series: 'kafka_server_brokertopicmetrics_remotecopylagbytes{job="barnabas",instance="a",topic="steady"}'
+        values: 50x90
+    promql_expr_test:
+      - {eval_time: 58m, exp_samples: [], expr: *firing }
+      - {eval_time: 60m, exp_samples: [{labels: '{alertname="BarnabasUploadLagGrowing"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
+      - series: 'barnabas_remote_loading_partitions{job="barnabas",instance="a"}'
+        values: 0x29 1x60
+    promql_expr_test:
+      - {eval_time: 34m, exp_samples: [], expr: *firing }
+      - {eval_time: 35m, exp_samples: [{labels: '{alertname="BarnabasTieredStorageLoading"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
       - series: 'barnabas_connect_task_failed_permanently{job="connect",connector="c",task="0"}'
         values: 0x29 1x60
       - series: 'barnabas_connect_task_state{job="connect",connector="c",task="0",state="FAILED"}'

@@ -136,6 +136,32 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has restarted the process of {{ $labels.service }}. Its log has the reason."
 
+      - alert: BarnabasTieredStorageFailing
+        expr: barnabas_remote_failing_partitions{job=~"barnabas.*",topic=""} > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Tiered storage fails on {{ $labels.instance }}
+            {{- with printf "barnabas_remote_failure_info{job=%q,instance=%q}" $labels.job $labels.instance | query }}: {{ . | first | label "reason" }}{{ end }}
+
+      # The lag jumps with each closed segment, so its recent minimum is compared with its earlier maximum.
+      - alert: BarnabasUploadLagGrowing
+        expr: |
+          min_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{job=~"barnabas.*",topic!=""}[15m])
+          > max_over_time(kafka_server_brokertopicmetrics_remotecopylagbytes{job=~"barnabas.*",topic!=""}[15m] offset 30m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uploads {{ $labels.topic }} more slowly than it is written, so its disks fill up."
+
+      - alert: BarnabasTieredStorageLoading
+        expr: barnabas_remote_loading_partitions{job=~"barnabas.*",topic=""} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot load its lists of remote segments. Check the topic __remote_log_metadata."
+
       - alert: BarnabasAuditEntriesLost
         expr: increase(barnabas_audit_entries_lost_total{job=~"barnabas.*"}[15m]) > 0
         for: 1m

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use client::messages::describe_quorum_response::PartitionData;
 use client::{Error, Str};
 
-use crate::ServiceFailure;
 use crate::rules::VOTER_DELAY_MS_MAX;
+use crate::{ServiceFailure, TieredTopics};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Facts {
@@ -19,6 +19,7 @@ pub struct Facts {
     pub unreachable_brokers: Vec<i32>,
     pub log_directories: Vec<LogDirectory>,
     pub service_failures: Vec<ServiceFailure>,
+    pub tiered_topics: TieredTopics,
     /// Those of one topic are adjacent. Partitions with a leader that answers and all replicas in sync may be left out.
     pub partitions: Vec<Partition>,
 }

@@ -10,12 +10,14 @@ mod problem;
 pub mod requests;
 mod rules;
 mod services;
+mod tiered;
 
 pub use facts::{Facts, LogDirectory, Partition, Quorum, Voter};
 pub use observation::{Observation, observe};
 pub use observers::controllers_without_vote;
 pub use problem::{Problem, Severity};
 pub use services::ServiceFailure;
+pub use tiered::{TieredTopic, TieredTopics};
 
 /// The most names in a problem.
 pub const EXAMPLES_MAX: usize = 5;

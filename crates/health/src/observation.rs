@@ -10,7 +10,9 @@ use client::messages::{DescribeLogDirsRequest, MetadataResponse};
 use client::{Cluster, Connection, Error, Str};
 use tokio::time::{Instant, timeout, timeout_at};
 
-use crate::{Facts, LogDirectory, Partition, Quorum, ServiceFailure, controllers_without_vote, requests};
+use crate::{
+    Facts, LogDirectory, Partition, Quorum, ServiceFailure, TieredTopics, controllers_without_vote, requests,
+};
 
 /// How long the controllers and each broker have to answer.
 pub(crate) const NODE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -51,12 +53,13 @@ pub async fn observe(cluster: &Cluster, metadata_timeout: Duration) -> Result<Ob
     };
     let (connection, single, metadata) = first?;
     let limit = metadata_timeout.min(NODE_TIMEOUT);
-    let (details, log_directories, service_failures) = tokio::join!(
+    let (details, log_directories, service_failures, tiered_topics) = tokio::join!(
         details(&connection, &metadata, limit),
         log_directories(&single, limit),
-        service_failures(&single, limit)
+        service_failures(&single, limit),
+        tiered_topics(&single, limit)
     );
-    let mut facts = Facts { service_failures, ..facts(&metadata, &details, &log_directories) };
+    let mut facts = Facts { service_failures, tiered_topics, ..facts(&metadata, &details, &log_directories) };
     let online = metadata.brokers.iter().map(|broker| broker.node_id);
     let brokers: Vec<i32> = online.chain(facts.offline_brokers.iter().copied()).collect();
     let has_answered = |id| log_directories.contains_key(&id);
@@ -104,6 +107,15 @@ async fn service_failures(cluster: &Cluster, limit: Duration) -> Vec<ServiceFail
     let questions = cluster.metadata().brokers.keys().map(|id| (id.0, ServiceFailure::request())).collect();
     let responses = requests::ask_brokers(cluster, questions, limit).await;
     responses.iter().flat_map(|(broker, response)| ServiceFailure::in_response(*broker, response)).collect()
+}
+
+async fn tiered_topics(cluster: &Cluster, limit: Duration) -> TieredTopics {
+    let questions = cluster.metadata().brokers.keys().map(|id| (id.0, TieredTopics::request())).collect();
+    let mut topics = TieredTopics::default();
+    for (broker, response) in requests::ask_brokers(cluster, questions, limit).await {
+        topics.add(broker, &response);
+    }
+    topics
 }
 
 /// All partitions, with the names of their topics.

@@ -38,6 +38,8 @@ pub enum Problem {
     LogDirOffline { broker: i32, path: String },
     DiskAlmostFull { broker: i32, path: String, used_percent: i64, usable_bytes: i64 },
     ServiceFailed { broker: i32, service: String, reason: String },
+    TieredStorageFailing { count: usize, topics: Vec<String>, reason: String },
+    TieredStorageLoading { count: usize, topics: Vec<String> },
 }
 
 impl Problem {
@@ -58,6 +60,8 @@ impl Problem {
             | Problem::BrokersUnreachable { .. }
             | Problem::PartitionsUnderReplicated { .. }
             | Problem::ServiceFailed { .. }
+            | Problem::TieredStorageFailing { .. }
+            | Problem::TieredStorageLoading { .. }
             | Problem::DiskAlmostFull { .. } => Severity::Warning,
         }
     }
@@ -99,6 +103,14 @@ impl fmt::Display for Problem {
             Problem::ServiceFailed { broker, service, reason } => {
                 write!(f, "the service {service} of broker {broker} has failed, and is restarted: {reason}")
             }
+            Problem::TieredStorageFailing { count, reason, .. } => {
+                write!(f, "tiered storage fails for {}: {reason}", replicas(*count))
+            }
+            Problem::TieredStorageLoading { count, .. } => write!(
+                f,
+                "the list of remote segments is not loaded for {}: check __remote_log_metadata if this lasts",
+                replicas(*count)
+            ),
             Problem::LogDirOffline { broker, path } => {
                 write!(f, "broker {broker} has a failed log directory: {path}")
             }
@@ -113,6 +125,10 @@ impl fmt::Display for Problem {
 fn are(noun: &str, ids: &[i32]) -> String {
     let list = ids.iter().map(i32::to_string).collect::<Vec<_>>().join(", ");
     if ids.len() == 1 { format!("{noun} {list} is") } else { format!("{noun}s {list} are") }
+}
+
+fn replicas(count: usize) -> String {
+    if count == 1 { "1 replica".to_owned() } else { format!("{count} replicas") }
 }
 
 fn partitions_have(count: usize) -> String {

@@ -29,6 +29,7 @@ impl Facts {
         for ServiceFailure { broker, service, reason } in self.service_failures.iter().cloned() {
             problems.push(Problem::ServiceFailed { broker, service, reason });
         }
+        problems.extend(self.tiered_topics.problems());
         if let Some((count, topics)) = self.partitions_where(|partition| partition.leader.is_none()) {
             problems.push(Problem::PartitionsOffline { count, topics });
         }

@@ -15,6 +15,7 @@ mod shares;
 #[cfg(test)]
 mod tests;
 mod text;
+mod tiered_storage;
 mod topics;
 mod traffic;
 mod transactions;
@@ -57,6 +58,7 @@ impl Scrape {
         shares::write(&self.metrics.shares, out)?;
         cleaner::write(&self.metrics.cleaner, out)?;
         topics::write(self, out)?;
+        tiered_storage::write(&self.metrics.remote, out)?;
         cluster::write(self, out)?;
         certificates::write(&self.certificates, out)?;
         quotas::write(&self.metrics.quotas, out)?;

@@ -121,9 +121,10 @@ fn the_text_of_a_scrape_is_unchanged() {
 /// `REWRITE=1 cargo test -p server metrics` rewrites the manual's table too.
 #[test]
 fn the_manual_lists_every_metric() {
-    // Services, share partitions and quotas have metrics only while they exist.
+    // Services, share partitions, tiered topics and quotas have metrics only while they exist.
     let mut scrape = scrape();
     scrape.services.insert("console", ServiceStatus::default());
+    scrape.metrics.remote.insert("a".into(), Default::default());
     scrape.metrics.shares.partitions.push(SharePartitionRow {
         group: "g".into(),
         topic: "a".into(),
@@ -170,6 +171,28 @@ fn replicas_without_a_log_count_as_offline() {
     scrape.metrics.partitions[0].is_offline = true;
     scrape.metrics.add(Metrics { replicas_without_log: 2, ..Metrics::default() });
     assert!(text(&scrape).contains("\nkafka_server_replicamanager_offlinereplicacount 3\n"));
+}
+
+#[test]
+fn tiered_topics_add_up_over_shards_and_a_failure_has_its_reason() {
+    let mut scrape = scrape();
+    assert!(!text(&scrape).contains("remote"));
+    for (topic, problem) in [("a", None), ("a", Some("a-1: \"SlowDown\"")), ("b", None)] {
+        let mut statistics =
+            tiering::TopicStatistics { problem: problem.map(String::from), ..Default::default() };
+        statistics.counters.copy_bytes = 10;
+        statistics.gauges.failing_partitions = problem.is_some().into();
+        scrape.metrics.add(Metrics { remote: [(topic.into(), statistics)].into(), ..Metrics::default() });
+    }
+    let text = text(&scrape);
+    for line in [
+        "kafka_server_brokertopicmetrics_remotecopybytes_total 30",
+        r#"kafka_server_brokertopicmetrics_remotecopybytes_total{topic="a"} 20"#,
+        "barnabas_remote_failing_partitions 1",
+        r#"barnabas_remote_failure_info{reason="a-1: \"SlowDown\""} 1"#,
+    ] {
+        assert!(text.lines().any(|found| found == line), "{line}");
+    }
 }
 
 #[test]
