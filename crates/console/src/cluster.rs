@@ -34,7 +34,7 @@ use utoipa_axum::routes;
 
 pub(crate) use groups::GroupLags;
 pub(crate) use read::processes::{ProcessUsage, process_usages};
-pub use sample::{DiskSample, GroupSample, LeaderSample, Sample, TopicSample, sample};
+pub use sample::{DiskSample, GroupSample, LeaderSample, Sample, TieredSample, TopicSample, sample};
 
 /// The paths below `/api/clusters/{cluster_id}` that this module serves.
 pub fn routes() -> Routes {

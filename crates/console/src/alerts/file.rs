@@ -17,7 +17,7 @@ use super::rules::{Kind, Rule};
 use super::wording::Language;
 
 const RECEIVERS: [&str; 6] = ["email", "webhook", "slack", "dingtalk", "wechat", "feishu"];
-const KINDS: [(&str, Kind); 8] = [
+const KINDS: [(&str, Kind); 9] = [
     ("lag", Kind::Lag),
     ("offline", Kind::Offline),
     ("under-replicated", Kind::UnderReplicated),
@@ -26,9 +26,11 @@ const KINDS: [(&str, Kind); 8] = [
     ("silent", Kind::Silent),
     ("connector", Kind::Connector),
     ("connector-warning", Kind::ConnectorWarning),
+    ("tiered-storage", Kind::TieredStorage),
 ];
 /// The rules of a file that has none.
-const USUAL_RULES: [&str; 5] = ["offline", "under-replicated", "disk", "certificate", "connector"];
+const USUAL_RULES: [&str; 6] =
+    ["offline", "under-replicated", "disk", "certificate", "connector", "tiered-storage"];
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -192,6 +194,7 @@ fn rule(mut section: Section, receivers: &[Receiver]) -> Result<Rule> {
         Kind::Connector | Kind::ConnectorWarning => {
             (section.list("connectors").unwrap_or_else(|| vec!["*".to_owned()]), 0, 1)
         }
+        Kind::TieredStorage => (section.list("topics").unwrap_or_else(|| vec!["*".to_owned()]), 0, 2),
         Kind::Disk => (Vec::new(), section.number("percent", 1..=100, Some(85))?, 0),
         Kind::Certificate => (Vec::new(), section.number("days", 1..=36_500, Some(14))?, 0),
         Kind::Offline => (Vec::new(), 0, 1),

@@ -72,6 +72,9 @@ async fn alerts(
         let checked = match entry.finding {
             Finding::Lag(_) => check_group(&access, &entry.subject).await,
             Finding::Silent => check_topic(&access, &entry.subject).await,
+            Finding::RemoteFailure(_) | Finding::RemoteLoading | Finding::UploadLag { .. } => {
+                check_topic(&access, super::rules::tiered_topic(&entry.subject)).await
+            }
             _ => Ok(()),
         };
         entries.extend(checked.ok().map(|()| entry));

@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::cluster::Sample;
+use crate::cluster::{Sample, TieredSample};
 use crate::connect::{Condition, Status, Statuses};
 
 /// A planned stop is no alert, but a broker that never returns from one must not go unnoticed.
 const MAINTENANCE_MS: i64 = 30 * 60_000;
+/// A topic that has just become tiered has a backlog too, so only one that lasts is an alert.
+const UPLOAD_LAG_MS: i64 = 30 * 60_000;
 const DAY_MS: i64 = 86_400_000;
 const CERTIFICATE_METRIC: &str = "barnabas_tls_certificate_expiry_timestamp_seconds{";
 
@@ -25,6 +27,7 @@ pub enum Kind {
     Silent,
     Connector,
     ConnectorWarning,
+    TieredStorage,
 }
 
 impl Kind {
@@ -68,6 +71,9 @@ pub enum Finding {
     ConnectorWithoutTasks,
     ConnectorWarnings(usize),
     NoConnect(String),
+    RemoteFailure(String),
+    RemoteLoading,
+    UploadLag { segments: i64 },
 }
 
 impl Finding {
@@ -95,7 +101,11 @@ pub const CLUSTER: &str = "cluster";
 impl Rule {
     /// How long the finding must hold before the alert fires.
     pub fn delay_ms(&self, finding: &Finding) -> i64 {
-        if finding.is_planned() { self.for_ms.max(MAINTENANCE_MS) } else { self.for_ms }
+        match finding {
+            Finding::UploadLag { .. } => self.for_ms.max(UPLOAD_LAG_MS),
+            _ if finding.is_planned() => self.for_ms.max(MAINTENANCE_MS),
+            _ => self.for_ms,
+        }
     }
 
     pub fn watches(&self, name: &str) -> bool {
@@ -161,6 +171,13 @@ impl Rule {
                     note(&topic.name, ends.map(|(end, last)| end == *last), Finding::Silent);
                 }
             }
+            Kind::TieredStorage => {
+                for (topic, sample) in sample.tiered.iter().filter(|(topic, _)| self.watches(topic)) {
+                    for (aspect, finding) in tiering_troubles(sample) {
+                        note(&format!("{topic} {aspect}"), Some(true), finding);
+                    }
+                }
+            }
             Kind::Certificate | Kind::Connector | Kind::ConnectorWarning => {}
         }
         found
@@ -196,6 +213,27 @@ impl Rule {
         });
         certificates.collect()
     }
+}
+
+/// Each has a subject of its own, so that a failure does not inherit the waiting time of a backlog, or hide behind it.
+fn tiering_troubles(TieredSample { partitions, status }: &TieredSample) -> Vec<(&'static str, Finding)> {
+    let mut troubles = Vec::new();
+    if let Some(reason) = &status.failure {
+        troubles.push(("store", Finding::RemoteFailure(reason.clone())));
+    }
+    if status.loading_replicas > 0 {
+        troubles.push(("loading", Finding::RemoteLoading));
+    }
+    // Each partition may have a segment that has just closed.
+    if status.upload_lag_segments > *partitions as i64 {
+        troubles.push(("uploads", Finding::UploadLag { segments: status.upload_lag_segments }));
+    }
+    troubles
+}
+
+/// The topic of a subject of `Kind::TieredStorage`.
+pub fn tiered_topic(subject: &str) -> &str {
+    subject.split(' ').next().unwrap_or_default()
 }
 
 /// The inner `None` is a connector whose state is not known. Causes stay out, because receivers have no rights.
@@ -298,6 +336,34 @@ mod tests {
                 expected.into_iter().map(|(subject, it)| (subject.to_owned(), it)).collect();
             assert_eq!(rule.check(&sample, &ends), expected, "{:?}", rule.kind);
         }
+    }
+
+    #[test]
+    fn a_failing_store_is_reported_with_its_cause_and_a_backlog_only_if_it_lasts() {
+        let topic = |name: &str, upload_lag_segments, loading_replicas, failure: Option<&str>| {
+            let failure = failure.map(String::from);
+            let status =
+                health::TieredTopic { upload_lag_segments, loading_replicas, failure, ..Default::default() };
+            (name.to_owned(), TieredSample { partitions: 3, status })
+        };
+        let tiered = [
+            topic("a-1", 3, 0, None),
+            topic("a-2", 4, 0, Some("503")),
+            topic("a-3", 0, 1, None),
+            topic("b", 9, 1, None),
+        ];
+        let rule = rule(Kind::TieredStorage, "a-*", 0);
+        let found = rule.check(&Sample { tiered: tiered.into(), ..Sample::default() }, &Ends::new());
+        let with_delay = |(subject, finding): (String, Option<Finding>)| {
+            let finding = finding.unwrap();
+            format!("{subject}: {finding:?} after {} min", rule.delay_ms(&finding) / 60_000)
+        };
+        let expected = [
+            r#"a-2 store: RemoteFailure("503") after 0 min"#,
+            "a-2 uploads: UploadLag { segments: 4 } after 30 min",
+            "a-3 loading: RemoteLoading after 0 min",
+        ];
+        assert_eq!(Vec::from_iter(found.into_iter().map(with_delay)), expected);
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The texts of alerts, in English and Chinese.
 
 use super::ledger::{Entry, State};
-use super::rules::Finding;
+use super::rules::{Finding, tiered_topic};
 
 /// Chat services refuse long messages: WeChat Work takes 2,048 bytes.
 const LINES_BYTES_MAX: usize = 1600;
@@ -69,6 +69,7 @@ impl Message {
 
 /// One line. The names in it come from clients, so their control characters are escaped.
 pub fn sentence(Entry { subject, finding, .. }: &Entry, language: Language) -> String {
+    let topic = tiered_topic(subject);
     let (english, chinese) = match finding {
         Finding::Lag(lag) => {
             (format!("group {subject} lags by {lag} records"), format!("消费组 {subject} 积压 {lag} 条消息"))
@@ -127,6 +128,18 @@ pub fn sentence(Entry { subject, finding, .. }: &Entry, language: Language) -> S
         Finding::NoConnect(why) => {
             (format!("the connectors cannot be checked: {why}"), format!("无法检查连接器：{why}"))
         }
+        Finding::RemoteFailure(why) => (
+            format!("tiered storage of topic {topic} fails: {why}"),
+            format!("主题 {topic} 的分层存储出错：{why}"),
+        ),
+        Finding::RemoteLoading => (
+            format!("topic {topic} cannot load its list of remote segments from __remote_log_metadata"),
+            format!("主题 {topic} 无法从 __remote_log_metadata 加载远程日志段列表"),
+        ),
+        Finding::UploadLag { segments } => (
+            format!("{segments} segments of topic {topic} wait for their upload"),
+            format!("主题 {topic} 有 {segments} 个日志段等待上传"),
+        ),
         Finding::Silent => (format!("topic {subject} gets no records"), format!("主题 {subject} 没有新消息")),
     };
     let visible =

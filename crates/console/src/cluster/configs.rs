@@ -21,7 +21,7 @@ const TYPES: [&str; 10] =
     ["unknown", "boolean", "string", "int", "short", "long", "double", "list", "class", "password"];
 
 /// The configs that people change most, of topics and then of brokers.
-const COMMON: [&str; 17] = [
+const COMMON: [&str; 20] = [
     "cleanup.policy",
     "retention.ms",
     "retention.bytes",
@@ -39,6 +39,9 @@ const COMMON: [&str; 17] = [
     "segment.bytes",
     "segment.ms",
     "delete.retention.ms",
+    "remote.storage.enable",
+    "local.retention.ms",
+    "local.retention.bytes",
 ];
 
 #[derive(Deserialize, IntoParams)]

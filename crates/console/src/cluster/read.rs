@@ -13,6 +13,7 @@ pub mod disks;
 pub mod groups;
 pub mod offsets;
 pub mod processes;
+pub mod tiered;
 pub mod topics;
 pub mod transactions;
 

@@ -1,5 +1,5 @@
 //! One reading of a cluster, for history and alerts. It keeps nothing between calls, and sends each broker two requests for
-//! offsets, one for disks and about two for groups, or more if the cluster is large.
+//! offsets, two for sizes and about two for groups, or more if the cluster is large.
 
 use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -34,6 +34,8 @@ pub struct Sample {
     pub disks: Vec<DiskSample>,
     /// Sorted by name.
     pub topics: Vec<TopicSample>,
+    /// The tiered topics, by name.
+    pub tiered: BTreeMap<String, TieredSample>,
     /// Sorted by id.
     pub groups: Vec<GroupSample>,
     /// For each online broker, the partitions that it leads, without those of internal topics.
@@ -79,6 +81,15 @@ pub struct TopicSample {
     pub size: Option<i64>,
 }
 
+/// A tiered topic.
+#[derive(Clone, Debug, Default)]
+pub struct TieredSample {
+    /// The number of its partitions.
+    pub partitions: usize,
+    /// What the brokers that answered report about it.
+    pub status: health::TieredTopic,
+}
+
 /// A group.
 #[derive(Clone, Debug, Default)]
 pub struct GroupSample {
@@ -116,6 +127,10 @@ pub async fn sample(cluster: &Cluster) -> Result<Sample, Error> {
         end_offsets: ends.total(),
         size: disks.of_topics.get(&topic.name).map(|size| size.all_replicas),
     });
+    let tiered = disks.tiered.0.iter().filter_map(|(name, status)| {
+        let partitions = of_topic(name)?.0.partition_count();
+        Some((name.clone(), TieredSample { partitions, status: status.clone() }))
+    });
     let groups = layout.groups.iter().map(|group| GroupSample {
         id: group.id.to_string(),
         lag: lags.get(&group.id).and_then(lags::GroupLag::total),
@@ -130,6 +145,7 @@ pub async fn sample(cluster: &Cluster) -> Result<Sample, Error> {
         lags_as_planned,
         disks: disk_samples(&disks),
         topics: topics.collect(),
+        tiered: tiered.collect(),
         groups: groups.collect(),
         leaders: leader_samples(&layout, &ends),
     })

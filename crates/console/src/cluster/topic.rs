@@ -38,6 +38,10 @@ pub struct TopicDetail {
     retention_ms: Option<i64>,
     retention_bytes: Option<i64>,
     min_insync_replicas: Option<i64>,
+    /// Whether `remote.storage.enable` is true.
+    tiered: Option<bool>,
+    /// -2 stands for `retention_ms`.
+    local_retention_ms: Option<i64>,
     /// What the caller may do with the topic.
     operations: Vec<String>,
 }
@@ -99,6 +103,9 @@ pub async fn topic_detail(
         retention_ms: number("retention.ms"),
         retention_bytes: number("retention.bytes"),
         min_insync_replicas: number("min.insync.replicas"),
+        tiered: configs::value(&configs, "remote.storage.enable")
+            .map(|text| text.eq_ignore_ascii_case("true")),
+        local_retention_ms: number("local.retention.ms"),
         operations: operations.map(|one| one.name().to_lowercase()).collect(),
     }))
 }

@@ -20,15 +20,21 @@ pub struct TopicRow {
     under_replicated_partitions: usize,
     /// End offsets minus start offsets.
     pub records: Option<i64>,
-    /// The bytes of all replicas.
+    /// The bytes of all replicas on local disks.
     pub size: Option<i64>,
+    /// The bytes in the object store. Null unless the topic is tiered, and with Apache Kafka.
+    remote_size: Option<i64>,
+    /// The bytes of closed segments that are not uploaded yet.
+    upload_lag: Option<i64>,
+    /// Why uploads, deletions or remote reads fail at present.
+    remote_failure: Option<String>,
     pub records_per_second: Option<f64>,
     /// How many groups have offsets in the topic.
     groups: Option<usize>,
     /// The largest lag that one group has in the topic.
     lag: Option<i64>,
 }
-crate::columns!(TopicRow: name, internal, partitions, replication_factor, offline_partitions, under_replicated_partitions, records, size, records_per_second, groups, lag);
+crate::columns!(TopicRow: name, internal, partitions, replication_factor, offline_partitions, under_replicated_partitions, records, size, records_per_second, groups, lag, remote_size, upload_lag);
 
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -42,6 +48,7 @@ impl TopicRow {
     pub fn new(topic: &Topic, snapshot: &Snapshot) -> TopicRow {
         let traffic = snapshot.traffic.as_ref().and_then(|traffic| traffic.of(topic));
         let size = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.of_topics.get(&topic.name));
+        let tiered = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.tiered.0.get(topic.name.as_str()));
         let readers =
             snapshot.lags.as_ref().map(|lags| lags.topics.get(&topic.name).copied().unwrap_or_default());
         TopicRow {
@@ -53,6 +60,9 @@ impl TopicRow {
             under_replicated_partitions: topic.under_replicated_partitions(&snapshot.control.moves),
             records: traffic.and_then(|traffic| traffic.records),
             size: size.map(|size| size.all_replicas),
+            remote_size: tiered.map(|tiered| tiered.remote_bytes),
+            upload_lag: tiered.map(|tiered| tiered.upload_lag_bytes),
+            remote_failure: tiered.and_then(|tiered| tiered.failure.clone()),
             records_per_second: traffic.and_then(|traffic| traffic.records_per_second),
             groups: readers.map(|readers| readers.groups),
             lag: readers.and_then(|readers| readers.largest_lag),

@@ -52,6 +52,10 @@ export type Finding = { severity: "critical" | "warning" | "info" } & (
   | { kind: "disk_almost_full"; broker: number; path: string; used_percent: number; usable_bytes: number }
   /** The process of the console, the registry or Connect has ended within the last minute. */
   | { kind: "service_failed"; broker: number; service: string; reason: string }
+  /** Replicas whose uploads, deletions or remote reads fail. */
+  | { kind: "tiered_storage_failing"; count: number; topics: string[]; reason: string }
+  /** Replicas that have not read their list of remote segments yet. */
+  | { kind: "tiered_storage_loading"; count: number; topics: string[] }
   /** More than a tenth of the partitions are led by another replica than their first. */
   | { kind: "leaders_not_preferred"; count: number }
   | { kind: "groups_lagging"; count: number; groups: string[] }
@@ -192,8 +196,14 @@ export interface TopicRow {
   under_replicated_partitions: number;
   /** End offsets minus start offsets. Compaction and transactions leave gaps, so there may be fewer. */
   records: number | null;
-  /** All replicas. */
+  /** All replicas, on local disks. */
   size: number | null;
+  /** The bytes in the object store. Null unless the topic is tiered, and with Apache Kafka. */
+  remote_size: number | null;
+  /** The bytes of closed segments that are not uploaded yet. */
+  upload_lag: number | null;
+  /** Why uploads, deletions or remote reads fail at present. */
+  remote_failure: string | null;
   records_per_second: number | null;
   /** How many groups have offsets in the topic. */
   groups: number | null;
@@ -208,6 +218,9 @@ export interface Topic extends TopicRow {
   retention_ms: number | null;
   retention_bytes: number | null;
   min_insync_replicas: number | null;
+  tiered: boolean | null;
+  /** -2 stands for `retention_ms`. */
+  local_retention_ms: number | null;
   /** What the user may do: "read", "write", "delete", "alter", "describe_configs", "alter_configs" and others. */
   operations: string[];
 }

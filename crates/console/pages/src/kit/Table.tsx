@@ -13,6 +13,8 @@ export interface Column<Row> {
   isNumber?: boolean;
   /** Narrow screens leave the column out. */
   isMinor?: boolean;
+  /** The column is left out unless it applies to one of the rows. */
+  appliesTo?: (row: Row) => boolean;
   /** Explains the column when the pointer rests on its title. */
   hint?: string;
 }
@@ -49,8 +51,9 @@ function Heading<Row>({ column, sort, onSort }: { column: Column<Row> } & Pick<T
   );
 }
 
-export function Table<Row>({ columns, rows, rowKey, empty, sort, onSort }: TableProps<Row>) {
+export function Table<Row>({ columns: offered, rows, rowKey, empty, sort, onSort }: TableProps<Row>) {
   if (rows.length === 0) return <div class="table">{empty ?? <Empty title={common.nothing} />}</div>;
+  const columns = offered.filter(({ appliesTo }) => !appliesTo || rows.some(appliesTo));
   return (
     <div class="table">
       <table>

@@ -35,6 +35,10 @@ function words(finding: Finding): [title: string, advice: string, href: string] 
       return [t.logDirOffline(finding.broker), t.logDirOfflineAdvice, ui`/brokers/${finding.broker}`];
     case "service_failed":
       return [t.serviceFailed(finding.service, finding.broker), t.serviceFailedAdvice(finding.reason), ui`/events`];
+    case "tiered_storage_failing":
+      return [t.tieringFails(finding.count), t.tieringFailsAdvice(finding.reason), topicsBy("-upload_lag")];
+    case "tiered_storage_loading":
+      return [t.tieringLoads(finding.count), t.tieringLoadsAdvice, ui`/topics/${"__remote_log_metadata"}/partitions`];
     case "disk_almost_full":
       return [
         t.diskFull(finding.broker, Math.round(finding.used_percent)),

@@ -36,6 +36,14 @@ const RETENTIONS: [string, string][] = [
   ["cleanup.policy=compact", t.lastOfKey],
 ];
 
+const TIERINGS: [string, string][] = [
+  ["", t.tieringOff],
+  ...[1, 6, 24].map((hours): [string, string] => [
+    `remote.storage.enable=true\nlocal.retention.ms=${hours * HOUR_MS}`,
+    t.tieringOn(formatDuration(hours * HOUR_MS)),
+  ]),
+];
+
 /** Reads lines of `name=value`. A later line replaces an earlier one of the same name. */
 function parseConfigs(text: string): { name: string; value: string }[] {
   const configs = new Map<string, string>();
@@ -102,6 +110,7 @@ export function CreateTopicButton() {
 function CreateTopic() {
   const [shape, setShape] = useState<CloneRequest>({ name: "" });
   const [retention, setRetention] = useState("");
+  const [tiering, setTiering] = useState("");
   const [more, setMore] = useState("");
   const create = async () => {
     const name = shape.name.trim();
@@ -109,7 +118,7 @@ function CreateTopic() {
       topic_name: name,
       partitions_count: shape.partitions,
       replication_factor: shape.replication_factor,
-      configs: parseConfigs(`${retention}\n${more}`),
+      configs: parseConfigs(`${retention}\n${tiering}\n${more}`),
     });
     await openCreated(name);
   };
@@ -121,6 +130,9 @@ function CreateTopic() {
       </Field>
       <details>
         <summary>{t.moreConfigs}</summary>
+        <Field label={t.tiering} hint={t.tieringHint}>
+          <Select value={tiering} onChange={setTiering} options={TIERINGS} />
+        </Field>
         <Field label={t.moreConfigsHint}>
           <TextArea rows={3} value={more} onChange={setMore} placeholder="min.insync.replicas=2" />
         </Field>

@@ -11,6 +11,7 @@ import {
   formatRate,
   Loaded,
   Menu,
+  Notice,
   Page,
   type PageProps,
   Stat,
@@ -18,6 +19,7 @@ import {
   Tabs,
   ui,
   useLoad,
+  Visible,
 } from "../kit";
 import { topicTabs } from "../kit/registry";
 import { topicActions } from "./actions";
@@ -34,6 +36,7 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
     <>
       <TopicBadges topic={load.data} />
       {load.data.cleanup_policy?.includes("compact") && <Badge>{t.compacted}</Badge>}
+      {load.data.tiered && <Badge>{t.tiered}</Badge>}
     </>
   );
   const actions = load.data && <Menu title={common.actions} items={topicActions(load.data)} />;
@@ -43,7 +46,13 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
         {(topic) => (
           <>
             {owner && <OwnerNotice owner={owner} tone="info" />}
+            {topic.remote_failure !== null && (
+              <Notice tone="warn" title={t.storeFailsTitle}>
+                <Visible text={topic.remote_failure} />
+              </Notice>
+            )}
             <Figures topic={topic} />
+            {topic.remote_size !== null && <TieredFigures topic={topic} />}
             <Tabs tabs={tabs} current={current?.id ?? ""} />
             {current && <current.component key={name} topic={name} />}
           </>
@@ -78,6 +87,18 @@ function Figures({ topic }: { topic: Topic }) {
         href={tab("groups")}
       />
       <Stat label={t.retention} {...retentionOf(topic)} href={tab("configs")} />
+    </Stats>
+  );
+}
+
+function TieredFigures({ topic }: { topic: Topic }) {
+  const localMs = topic.local_retention_ms;
+  const kept = localMs !== null && localMs >= 0 && t.keptLocally(formatDuration(localMs));
+  return (
+    <Stats>
+      <Stat label={t.localSize} value={formatBytes(topic.size)} detail={kept || t.sizeHint} />
+      <Stat label={t.remoteSize} value={formatBytes(topic.remote_size)} detail={t.remoteSizeHint} />
+      <Stat label={t.uploadLag} value={formatBytes(topic.upload_lag)} detail={t.uploadLagHint} />
     </Stats>
   );
 }

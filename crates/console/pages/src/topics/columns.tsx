@@ -5,12 +5,13 @@ import { Badge, type Column, common, formatBytes, formatNumber, formatRate, Topi
 import { t } from "./texts";
 
 export function TopicBadges({ topic }: { topic: TopicRow }) {
-  const { internal, offline_partitions, under_replicated_partitions } = topic;
+  const { internal, offline_partitions, under_replicated_partitions, remote_failure } = topic;
   return (
     <>
       {internal && <Badge>{t.internal}</Badge>}
       {offline_partitions > 0 && <Badge tone="bad">{t.offline(offline_partitions)}</Badge>}
       {under_replicated_partitions > 0 && <Badge tone="warn">{t.underReplicated(under_replicated_partitions)}</Badge>}
+      {remote_failure !== null && <Badge tone="warn">{t.storeFails}</Badge>}
     </>
   );
 }
@@ -54,6 +55,24 @@ export const topicColumns = {
     isNumber: true,
     isMinor: true,
     cell: (topic) => formatBytes(topic.size),
+  },
+  remoteSize: {
+    title: t.remoteSize,
+    hint: t.remoteSizeHint,
+    sort: "remote_size",
+    isNumber: true,
+    isMinor: true,
+    appliesTo: (topic) => topic.remote_size !== null,
+    cell: (topic) => formatBytes(topic.remote_size),
+  },
+  uploadLag: {
+    title: t.uploadLag,
+    hint: t.uploadLagHint,
+    sort: "upload_lag",
+    isNumber: true,
+    isMinor: true,
+    appliesTo: (topic) => topic.upload_lag !== null,
+    cell: (topic) => formatBytes(topic.upload_lag),
   },
   rate: {
     title: t.rate,

@@ -11,6 +11,7 @@ type Owner = keyof typeof t.owners;
 
 const BY_NAME: [RegExp, Owner][] = [
   [/^_schemas$/, "registry"],
+  [/^__remote_log_metadata$/, "remoteLog"],
   [/connect.*[-_.]configs?$|^mm2-configs\..*\.internal$/, "connectConfigs"],
   [/connect.*[-_.]offsets?$|^mm2-offsets\..*\.internal$/, "connectOffsets"],
   [/connect.*[-_.]status(es)?$|^mm2-status\..*\.internal$/, "connectStatus"],

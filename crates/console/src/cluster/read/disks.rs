@@ -1,5 +1,5 @@
-//! Log directories, and the sizes of replicas. Apache Kafka walks all replicas for each DescribeLogDirs request, however
-//! few the request names, so these requests are not split into batches.
+//! Log directories, and the local and remote sizes of topics. Apache Kafka walks all replicas for each DescribeLogDirs
+//! request, however few the request names, so these requests are not split into batches.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -8,11 +8,12 @@ use client::messages::describe_log_dirs_request::DescribableLogDirTopic;
 use client::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use client::{Cluster, Error, Str};
 use futures_util::future::join_all;
+use health::TieredTopics;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::topics::{self, Topic};
-use super::{ask, known};
+use super::{ask, known, tiered};
 
 /// The brokers that are asked at the same time. Each response lists all replicas of its broker.
 const BROKERS_AT_ONCE: usize = 4;
@@ -40,6 +41,7 @@ pub struct TopicSize {
 pub struct Disks {
     pub of_brokers: BTreeMap<i32, Vec<LogDir>>,
     pub of_topics: HashMap<Str, TopicSize>,
+    pub tiered: TieredTopics,
     /// The brokers that did not answer.
     pub unreachable: Vec<i32>,
 }
@@ -57,6 +59,7 @@ impl Disks {
                 }
             }
         }
+        disks.tiered = tiered::topics(cluster, &Vec::from_iter(disks.of_brokers.keys().copied())).await;
         disks
     }
 
