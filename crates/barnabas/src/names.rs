@@ -46,6 +46,7 @@ Short forms for topics and groups:
   topics list|create|describe|alter|delete  for example: barnabas topics create orders --partitions 3
   groups list|describe|reset|delete
   dead-letters list|show|resend             the dead letter queues (DLQ) of share groups
+  tiered-storage status|verify              the sizes and the upload lag of tiered topics; a check of the bucket
 
 Short forms for the schema registry and Connect:
   schemas list|show|register|check|delete   for example: barnabas schemas register orders-value --file order.avsc

@@ -38,12 +38,11 @@ const OPTIONS: &[OptionDefinition] = &[
     flag("exclude-internal-topics", "Excludes internal topics."),
 ];
 
-const EARLIEST_LOCAL: i64 = -4;
 const SENTINELS: [(&str, i64); 6] = [
     ("latest", -1),
     ("earliest", -2),
     ("max-timestamp", -3),
-    ("earliest-local", EARLIEST_LOCAL),
+    ("earliest-local", -4),
     ("latest-tiered", -5),
     ("earliest-pending-upload", -6),
 ];
@@ -82,12 +81,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             && found.values().all(|offset| matches!(offset, Ok(..0)))
         {
             eprintln!(
-                "No partition has an offset for {name}. It needs tiered storage, which Barnabas does not support."
-            );
-        }
-        if timestamp == EARLIEST_LOCAL {
-            eprintln!(
-                "Barnabas does not support tiered storage, so there earliest-local is the same as earliest."
+                "No partition has an offset for {name}. It needs a tiered topic: see barnabas tiered-storage status."
             );
         }
         for ((topic, partition), _) in &wanted {

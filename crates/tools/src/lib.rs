@@ -64,6 +64,7 @@ mod streams_groups;
 mod streams_reset;
 mod subcommands;
 mod throttle;
+mod tiered_storage;
 mod tool_exit;
 mod topics;
 mod transactions;
@@ -177,6 +178,7 @@ const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("schemas", schemas::main, ToolArguments::Options(&schemas::COMMAND_LINE)),
     ("topics-alter", topics::alter::main, ToolArguments::Options(&topics::alter::COMMAND_LINE)),
     ("dead-letters", dead_letters::main, ToolArguments::Options(&dead_letters::COMMAND_LINE)),
+    ("tiered-storage", tiered_storage::main, ToolArguments::Options(&tiered_storage::COMMAND_LINE)),
     ("scram-users", users::main, ToolArguments::Options(&users::COMMAND_LINE)),
 ];
 

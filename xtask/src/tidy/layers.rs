@@ -227,6 +227,8 @@ pub const LAYERS: &[(&str, &[&str])] = &[
         &[
             "health",
             "cluster-jobs",
+            "tiering",
+            "object-stores",
             "types",
             "text",
             "settings",

@@ -1,7 +1,7 @@
 //! `barnabas consume`: prints the records of a topic, decoded with their schemas. It joins no group and commits nothing.
 
 mod printer;
-mod reader;
+pub mod reader;
 
 use std::process::ExitCode;
 

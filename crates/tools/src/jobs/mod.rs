@@ -7,7 +7,7 @@ mod cancel;
 pub mod follow;
 mod join;
 mod maintenance;
-mod progress_line;
+pub mod progress_line;
 mod session;
 mod view;
 

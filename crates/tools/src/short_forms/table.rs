@@ -56,6 +56,14 @@ pub const FORMS: &[Form] = &[
         "Writes the originals to their topics again. Skips the letters that were resent before.",
         &["letter", "all", "group", "to-topic", "dry-run", "json"],
     ),
+    form("tiered-storage", "status", "tiered-storage", &["--status", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Shows the local and remote sizes and the upload lag of tiered topics. With a name: also its partitions.",
+        &["json"],
+    ),
+    form("tiered-storage", "verify", "tiered-storage", &["--verify", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Checks the object store against the list of remote segments, and changes nothing. Exits with 1 if it finds an error.",
+        &["config", "url", "override", "deep", "json"],
+    ),
     form("broker", "list", "broker", &["--list"]).about("Lists the brokers with their states and loads.", &["json"]),
     form("broker", "add", "broker", &["--add", "--file", "{}"]).for_name("[FILE]").about(
         "Starts a new broker on this machine, and waits until it has its share of the replicas.",
