@@ -52,6 +52,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("connect-postgres", &["--lib", "fuzz::"]),
     ("connect-mysql", &["--lib", "fuzz::"]),
     ("connect-jdbc", &["--lib", "fuzz::"]),
+    ("object-stores", &["--lib", "fuzz::"]),
     ("connect-objects", &["--lib", "fuzz::"]),
     ("connect-web", &["--lib", "fuzz::"]),
     ("connect-messaging", &["--lib", "fuzz::"]),

@@ -187,7 +187,7 @@ def test_every_request_may_fail_in_every_way(kafka, worker, name, mock):
     worker.run_connector(name, mock.config | NUMBERS | QUICK | {"topics": name})
     assert numbers(wait_for(10, mock.files)) == list(range(20))
     assert not any(job.get("trace") for job in worker.jobs(name))
-    assert "X-Amz" not in worker.log()
+    assert "Signature=" not in worker.log()
 
 
 def test_an_outage_and_a_server_with_few_rights_and_features(kafka, worker, name, mock):
@@ -264,7 +264,7 @@ def test_a_refusal_says_what_to_do(kafka, worker, name, mock):
     kafka.create(name)
     worker.put(name, mock.config | NUMBERS | {"topics": name})
     message = worker.failure(name)
-    assert "Create the bucket" in message and "X-Amz" not in message and "mock-secret" not in message
+    assert "Create the bucket" in message and "Signature=" not in message and "mock-secret" not in message
 
 
 def test_offsets_that_a_user_resets_are_written_again(kafka, worker, name, mock):
@@ -308,7 +308,8 @@ class AwsWorker(Worker):
 
 
 def signers(mock):
-    return {it.query["X-Amz-Credential"].partition("/")[0] for it in mock.requests if it.path.startswith("/bucket")}
+    logins = [it.headers["authorization"] for it in mock.requests if it.path.startswith("/bucket")]
+    return {login.partition("Credential=")[2].partition("/")[0] for login in logins}
 
 
 def assert_signed_as_botocore_does(mock, request, secret):
@@ -347,7 +348,7 @@ def test_sources_of_credentials(kafka, name, folder, mock, source):
     assert signers(mock) == {source}
     first, form = mock.requests[0], dict(urllib.parse.parse_qsl(mock.requests[0].body.decode()))
     if source not in ["variables", "file"]:
-        assert mock.requests[-1].query["X-Amz-Security-Token"] == "leased-token"
+        assert mock.requests[-1].headers["x-amz-security-token"] == "leased-token"
     if source == "AssumeRole":
         assert (form["RoleArn"], form["ExternalId"]) == ("arn:aws:iam::1:role/a", "a&b")
         assert_signed_as_botocore_does(mock, first, "file-secret")

@@ -9,8 +9,6 @@ use platform::Random;
 use crate::format::{Compression, Disk, Format, ParquetFormat};
 use crate::marker::{Marker, Progress};
 use crate::names::{Pattern, escape, zone};
-use crate::s3::http::Answer;
-use crate::s3::profile::Profiles;
 use crate::store::Staged;
 use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, pick};
 
@@ -71,7 +69,6 @@ fn patterns_agree_with_strftime() {
 
 #[test]
 fn no_text_makes_a_parser_panic() {
-    let profiles = "[profile a]\nrole_arn = r\nsource_profile = b\n[b]\naws_access_key_id = i\naws_secret_access_key = s";
     each_seed(300, |random| {
         let time = jiff::Timestamp::from_second(random.below(1 << 38) as i64 - (1 << 37)).unwrap();
         if let Ok(pattern) = Pattern::new(&mutated("'y'=YYYY G C K k z ZZ ZZZ SSSSS", random)) {
@@ -81,11 +78,6 @@ fn no_text_makes_a_parser_panic() {
         let template =
             mutated("{{ topic }} {{partition:padding=true}} {{start_offset}} {{timestamp:unit=HH}}", random);
         drop(crate::aiven::template::parse(&template, &TimeZone::UTC));
-        let mut read = Profiles::default();
-        read.read(&mutated(profiles, random));
-        drop(read.required("a", 0));
-        let body = mutated("<Error> <Code>SlowDown</Code> <Message>a &amp; b</Message> </Error>", random);
-        assert!(Answer { status: 200, headers: Default::default(), body }.error("S3").message().len() < 1400);
     });
 }
 

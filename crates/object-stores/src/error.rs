@@ -24,6 +24,18 @@ pub enum Error {
     Failed(String),
 }
 
+impl Error {
+    /// The same kind of error with another text.
+    pub(crate) fn reworded(self, reword: impl FnOnce(&str) -> String) -> Error {
+        match self {
+            Error::Timeout(text) => Error::Timeout(reword(&text)),
+            Error::Refused(text) => Error::Refused(reword(&text)),
+            Error::Failed(text) => Error::Failed(reword(&text)),
+            other => other,
+        }
+    }
+}
+
 /// Returns `Error::Refused` with a formatted text.
 macro_rules! refuse {
     ($($text:tt)*) => {

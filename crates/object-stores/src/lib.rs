@@ -4,6 +4,7 @@
 //! complete: the caller puts [`Location::key_prefix`] in front. Calls need a Tokio runtime with I/O and time, each has
 //! a deadline, and no error or `Debug` output has a secret.
 
+pub mod aws;
 mod check;
 mod cloud;
 mod content;

@@ -8,6 +8,7 @@ use std::cell::RefCell;
 use std::sync::Arc;
 
 use connect_api::{Config, Error, Result};
+use object_stores::aws::{Role, Source, parse_url};
 
 pub use envelope::Envelope;
 
@@ -16,8 +17,7 @@ use crate::format::{AvroFormat, Compression, Format, Json, ParquetFormat, TextFo
 use crate::keys::{chosen, duration, sink_class, target};
 use crate::names::{Clock, Template, zone};
 use crate::plan::{Nulls, Output, Plan, Rotation};
-use crate::s3::http::parse_url;
-use crate::s3::{Encryption, Role, Settings, Source, retries};
+use crate::s3::{Encryption, Settings, retries};
 use crate::store::{Folder, Store};
 use crate::task::{Dialect, Setup};
 use crate::view::View;
@@ -158,12 +158,13 @@ fn source(config: &Config) -> Result<Source> {
     const CLASS: &str = "aws.credentials.provider";
     const ENDPOINT: &str = "aws.sts.config.endpoint";
     let keys =
-        Source::of_keys(named(config, "aws.access.key.id").1, named(config, "aws.secret.access.key").1)?;
-    let base = keys.map_or_else(|| Source::of_class(CLASS, config.string(CLASS)), Ok)?;
+        crate::s3::keys(named(config, "aws.access.key.id").1, named(config, "aws.secret.access.key").1)?;
+    let base =
+        keys.map_or_else(|| Source::of_class(CLASS, config.string(CLASS)).map_err(Error::config), Ok)?;
     let text = |key| Some(config.string(key)).filter(|text| !text.is_empty());
     let Some(arn) = text("aws.sts.role.arn") else { return Ok(base) };
     let mut role = Role::new(base, arn, text("aws.sts.role.session.name"), text("aws.sts.role.external.id"));
     role.seconds = config.integer("aws.sts.role.session.duration");
-    role.endpoint = text(ENDPOINT).map(|url| parse_url(ENDPOINT, url)).transpose()?;
+    role.endpoint = text(ENDPOINT).map(|url| parse_url(ENDPOINT, url)).transpose().map_err(Error::config)?;
     Ok(Source::Role(Box::new(role)))
 }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use connect_api::{Config, ConfigDef, Error, Key, Result};
+use object_stores::aws::{Role, Source};
 
 use crate::keys::{chosen, duration, sink_class, target};
-use crate::s3::http::parse_proxy;
-use crate::s3::{Encryption, Role, Settings, Source, Tagging, retries};
+use crate::s3::{Encryption, Settings, Tagging, parse_proxy, retries};
 use crate::store::{Folder, Store};
 use crate::task::{Dialect, Setup};
 
@@ -99,11 +99,13 @@ fn bucket(config: &Config) -> Result<Settings<'_>> {
 
 fn source(config: &Config) -> Result<Source> {
     const CLASS: &str = "s3.credentials.provider.class";
-    let keys = Source::of_keys(config.string("aws.access.key.id"), config.string("aws.secret.access.key"))?;
+    let keys = crate::s3::keys(config.string("aws.access.key.id"), config.string("aws.secret.access.key"))?;
     let role = |name: &str| config.string(&format!("s3.credentials.provider.sts.role.{name}"));
     let assumes = config.string(CLASS) == "io.confluent.connect.s3.auth.AwsAssumeRoleCredentialsProvider";
     match (assumes, role("arn")) {
-        (false, "") => keys.map_or_else(|| Source::of_class(CLASS, config.string(CLASS)), Ok),
+        (false, "") => {
+            keys.map_or_else(|| Source::of_class(CLASS, config.string(CLASS)).map_err(Error::config), Ok)
+        }
         (true, arn) if !arn.is_empty() => {
             let base = keys.unwrap_or(Source::Chain);
             Ok(Source::Role(Box::new(Role::new(

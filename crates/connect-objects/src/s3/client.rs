@@ -7,13 +7,12 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Error, Health, Result};
 use http_client::Retries;
+use http_client::http::Method;
 use md5::{Digest, Md5};
-use rusty_s3::{Bucket, Method};
+use object_stores::aws::{Answer, Headers, Http, Login, UnsignedRequest};
 
-use super::credentials::Login;
-use super::http::{Answer, Headers, Http};
+use super::bucket::Bucket;
 
-const SIGNATURE_SECONDS: u64 = 900;
 /// A request gets its time limit, and one more second for each of these.
 const BYTES_A_SECOND_MIN: usize = 256 << 10;
 const NAP: Duration = Duration::from_millis(50);
@@ -37,7 +36,6 @@ pub struct Client {
 pub struct Call<'a> {
     pub method: Method,
     pub name: &'a str,
-    /// In the order of the names.
     pub query: &'a [(&'a str, &'a str)],
     pub headers: Headers,
     pub body: &'a [u8],
@@ -53,14 +51,20 @@ pub fn md5(bytes: &[u8]) -> String {
     BASE64_STANDARD.encode(Md5::digest(bytes))
 }
 
+fn convert(error: object_stores::Error) -> Error {
+    match error {
+        object_stores::Error::Refused(text) => Error::failed(text),
+        other => Error::retriable(other),
+    }
+}
+
 impl Client {
     /// Returns the first answer that a repetition would not change.
     pub fn send(&self, mut call: Call) -> Result<Answer> {
-        if call.method == Method::Put {
+        if call.method == Method::PUT {
             // The signature does not cover the body, but it covers this header.
             call.headers.push(("content-md5", md5(call.body)));
         }
-        call.headers.sort();
         let mut retries = self.retries;
         loop {
             let outcome = self.attempt(&call);
@@ -78,8 +82,7 @@ impl Client {
     }
 
     /// Like `send` without retries, for a request that has no body.
-    pub fn send_once(&self, mut call: Call) -> Result<Answer> {
-        call.headers.sort();
+    pub fn send_once(&self, call: Call) -> Result<Answer> {
         self.attempt(&call)
     }
 
@@ -90,28 +93,22 @@ impl Client {
     }
 
     pub fn error(&self, name: &str, answer: &Answer) -> Error {
-        answer.error(&format!("S3 refuses the request for {name} in the bucket {}", self.bucket.name()))
+        convert(
+            answer.error(&format!("S3 refuses the request for {name} in the bucket {}", self.bucket.name)),
+        )
     }
 
     fn attempt(&self, call: &Call) -> Result<Answer> {
         if self.is_interrupted.load(Ordering::Relaxed) {
             return Err(Error::failed("The task has stopped."));
         }
-        let keys = self.login.current()?;
-        let url = rusty_s3::signing::sign(
-            &jiff::Timestamp::now(),
-            call.method,
-            self.bucket.object_url(call.name),
-            keys.key(),
-            keys.secret(),
-            keys.token(),
-            self.bucket.region(),
-            SIGNATURE_SECONDS,
-            call.query.iter().copied(),
-            call.headers.iter().map(|(name, value)| (*name, value.as_str())),
-        );
+        let keys = self.login.current().map_err(convert)?;
+        let method = call.method.as_str();
+        let url = self.bucket.object_url(call.name, call.query);
+        let request = UnsignedRequest { method, url: &url, headers: &call.headers, body: None };
+        let headers = keys.sign("s3", &self.bucket.region, &request).map_err(convert)?;
         let time = self.timeout + Duration::from_secs((call.body.len() / BYTES_A_SECOND_MIN) as u64);
-        let answer = self.http.send(call.method.to_str(), &url, &call.headers, call.body, time)?;
+        let answer = self.http.send(method, &url, headers, call.body, time).map_err(convert)?;
         if answer.code() == "ExpiredToken" {
             self.login.expire();
         }

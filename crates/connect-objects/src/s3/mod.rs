@@ -1,28 +1,25 @@
 //! S3 as the store. A staged file is a multipart upload that is not completed, and a marker is replaced by a conditional
 //! PUT. The sink never lists and never deletes, so it needs no permission for either.
 
+mod bucket;
 mod client;
-mod credentials;
-pub mod http;
-pub mod profile;
 mod settings;
-mod sts;
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use connect_api::{Error, Health, Result};
-use rusty_s3::Method;
+use http_client::http::Method;
+use object_stores::aws::{Answer, Headers, Keys, Source};
 
+pub use bucket::parse_proxy;
 pub use client::retries;
-pub use credentials::Source;
 pub use settings::{Encryption, Settings, Tagging};
-pub use sts::Role;
 
 use crate::store::{Finished, Staged, Store, Stored};
 use client::{Call, Client};
-use http::{Answer, Headers};
 
+const KEY_SETTINGS: &str = "aws.access.key.id and aws.secret.access.key";
 /// The metadata of an object that holds its [`Staged::token`].
 const TOKEN: &str = "x-amz-meta-barnabas-upload";
 
@@ -52,7 +49,7 @@ impl S3 {
         condition: Option<(&'static str, String)>,
         body: &[u8],
     ) -> Result<Answer> {
-        let mut call = Call { body, ..Call::new(Method::Put, marker, &self.new_headers) };
+        let mut call = Call { body, ..Call::new(Method::PUT, marker, &self.new_headers) };
         call.headers.extend(condition);
         self.client.send(call)
     }
@@ -87,7 +84,7 @@ impl S3 {
     fn begin_upload(&self, file: &Finished, token: &str) -> Result<String> {
         let call = |tags: Option<String>| {
             let mut call =
-                Call { query: &[("uploads", "")], ..Call::new(Method::Post, &file.name, &self.new_headers) };
+                Call { query: &[("uploads", "")], ..Call::new(Method::POST, &file.name, &self.new_headers) };
             call.headers.push((TOKEN, token.to_owned()));
             call.headers.extend(tags.map(|tags| ("x-amz-tagging", tags)));
             self.expect(call)
@@ -111,7 +108,7 @@ impl S3 {
     }
 
     fn head(&self, name: &str) -> Result<Option<Answer>> {
-        let answer = self.client.send(Call::new(Method::Head, name, &self.key_headers))?;
+        let answer = self.client.send(Call::new(Method::HEAD, name, &self.key_headers))?;
         match answer.status {
             200 => Ok(Some(answer)),
             // Without the permission to list, a missing object is 403.
@@ -121,13 +118,21 @@ impl S3 {
     }
 }
 
+/// The access key of a connector's config, if it has one.
+pub fn keys(id: &str, secret: &str) -> Result<Option<Source>> {
+    if id.is_empty() != secret.is_empty() {
+        return Err(Error::config(format_args!("{KEY_SETTINGS} must be set together")));
+    }
+    Ok((!id.is_empty()).then(|| Source::Keys(Keys::new(id, secret, None))))
+}
+
 fn incomplete(name: &str) -> Error {
     Error::retriable(format_args!("The response for {name} is incomplete, or it is not from an S3 server."))
 }
 
 impl Store for S3 {
     fn read(&self, marker: &str) -> Result<Option<Stored>> {
-        let get = || self.client.send(Call::new(Method::Get, marker, &self.key_headers));
+        let get = || self.client.send(Call::new(Method::GET, marker, &self.key_headers));
         let mut answer = get()?;
         if answer.code() == "AccessDenied" {
             // Without the permission to list, a missing object is denied too. An empty marker removes the doubt.
@@ -188,7 +193,7 @@ impl Store for S3 {
         };
         let parts: String = file.parts.iter().zip(1..).map(part).collect();
         let body = format!("<CompleteMultipartUpload>{parts}</CompleteMultipartUpload>");
-        let call = Call::new(Method::Post, &file.name, &self.key_headers);
+        let call = Call::new(Method::POST, &file.name, &self.key_headers);
         let answer =
             self.client.send(Call { query: &[("uploadId", &file.id)], body: body.as_bytes(), ..call })?;
         match &*answer.code() {
@@ -210,13 +215,13 @@ impl Store for S3 {
     }
 
     fn discard(&self, file: &Staged) {
-        let call = Call::new(Method::Delete, &file.name, &Headers::new());
+        let call = Call::new(Method::DELETE, &file.name, &Headers::new());
         drop(self.client.send(Call { query: &[("uploadId", &file.id)], ..call }));
     }
 
     /// An upload needs the permission to write, and is invisible until it is completed.
     fn test_connection(&self, name: &str) -> Result<Option<String>> {
-        let call = Call { query: &[("uploads", "")], ..Call::new(Method::Post, name, &self.new_headers) };
+        let call = Call { query: &[("uploads", "")], ..Call::new(Method::POST, name, &self.new_headers) };
         let answer = self.client.send_once(call)?;
         if !answer.is_success() {
             return Err(self.client.error(name, &answer));
@@ -225,7 +230,7 @@ impl Store for S3 {
         self.discard(&Staged { name: name.to_owned(), id, ..Staged::default() });
         Ok(Some(format!(
             "S3 accepts an upload to the bucket {}. The test has written no file.",
-            self.client.bucket.name()
+            self.client.bucket.name
         )))
     }
 
@@ -253,7 +258,7 @@ impl Upload<'_> {
     fn send_part(&mut self) -> Result<()> {
         let number = (self.staged.parts.len() + 1).to_string();
         let query = [("partNumber", &*number), ("uploadId", &self.staged.id)];
-        let call = Call::new(Method::Put, &self.staged.name, &self.s3.key_headers);
+        let call = Call::new(Method::PUT, &self.staged.name, &self.s3.key_headers);
         let answer = self.s3.expect(Call { query: &query, body: &self.part, ..call })?;
         self.staged
             .parts

@@ -7,13 +7,12 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Config, Error, Result};
 use http_client::{Proxy, Retries};
-use rusty_s3::{Bucket, UrlStyle};
+use object_stores::aws::{Context, Headers, Http, Login, Source, domain, form, parse_url};
 use url::{Host, Url};
 
+use super::bucket::Bucket;
 use super::client::{Client, md5};
-use super::credentials::Login;
-use super::http::{Headers, Http, form, parse_url};
-use super::{S3, Source};
+use super::{KEY_SETTINGS, S3};
 use crate::store::Finished;
 
 /// The texts are (key, value), so that an error can name the key.
@@ -84,11 +83,6 @@ impl Tagging {
     }
 }
 
-/// The domain of Amazon's services in a region.
-pub(super) fn domain(region: &str) -> &'static str {
-    if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" }
-}
-
 impl Settings<'_> {
     /// `config` has the keys that all S3 classes share.
     pub fn build(self, config: &Config) -> Result<S3> {
@@ -98,7 +92,7 @@ impl Settings<'_> {
         new_headers.retain(|(_, value)| !value.is_empty());
         let mut ssl = config.with_prefix("s3.");
         ssl.retain(|name, _| name.starts_with("ssl."));
-        let is_https = bucket.base_url().scheme() == "https";
+        let is_https = bucket.url.scheme() == "https";
         if !is_https && !ssl.is_empty() {
             return Err(Error::config(format_args!(
                 "{} must start with https:// for the s3.ssl.* keys",
@@ -107,10 +101,12 @@ impl Settings<'_> {
         }
         // A proxy may have TLS for a server without it.
         let needs_tls = is_https || self.proxy.is_some();
+        let context =
+            Context { region: bucket.region.clone(), key_settings: KEY_SETTINGS.to_owned(), proxy: None };
         let client = Client {
-            login: Login::new(self.source, bucket.region()),
+            login: Login::new(self.source, context),
             bucket,
-            http: Http::new(needs_tls.then_some(&ssl), self.proxy)?,
+            http: Http::new(needs_tls.then_some(&ssl), "s3.ssl.*", self.proxy).map_err(Error::config)?,
             retries: self.retries,
             timeout: Duration::from_millis(config.integer("s3.request.timeout.ms").unsigned_abs()),
             is_interrupted: AtomicBool::new(false),
@@ -142,13 +138,13 @@ impl Settings<'_> {
         // An address has no subdomains, and no certificate covers a bucket with a dot.
         let needs_path = !matches!(url.host(), Some(Host::Domain(_))) || name.contains('.');
         let is_path = (self.is_path_style && !self.is_accelerated) || needs_path;
-        let style = if is_path { UrlStyle::Path } else { UrlStyle::VirtualHost };
-        Bucket::new(url, style, name.to_owned(), region.to_owned())
-            .map_err(|error| Error::config(format_args!("{key} cannot be part of a host's name: {error}")))
+        Bucket::new(url, is_path, name, region)
+            .ok_or_else(|| Error::config(format_args!("{key} cannot be part of a host's name")))
     }
 
     fn url(&self) -> Result<Url> {
         let ((key, endpoint), region) = (self.endpoint, self.region.1);
+        let parse_url = |key, text: &str| parse_url(key, text).map_err(Error::config);
         match (endpoint, self.is_accelerated) {
             ("", true) => parse_url(key, "s3-accelerate.amazonaws.com"),
             ("", false) => parse_url(key, &format!("s3.{region}.{}", domain(region))),
@@ -186,7 +182,7 @@ mod tests {
                 retries: Retries::new(0, Duration::ZERO, Duration::ZERO),
                 proxy: None,
             };
-            assert_eq!(settings.bucket().unwrap().object_url("a+b").as_str(), expected);
+            assert_eq!(settings.bucket().unwrap().object_url("a+b", &[]).as_str(), expected);
         }
     }
 }

@@ -1,23 +1,24 @@
-//! The sources of AWS credentials. Temporary credentials are fetched again before they expire.
+//! The sources of AWS credentials, in the order and with the variables of AWS's own SDKs.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use connect_api::{Error, Properties, Result};
-use jiff::{SignedDuration, Timestamp};
-use rusty_s3::Credentials;
+use http_client::Proxy;
+use http_client::http::HeaderMap;
+use jiff::Timestamp;
 use url::{Host, Url};
 
 use super::http::{Answer, Headers, Http, parse_url};
-use super::{Role, profile, sts};
+use super::login::RENEW_BEFORE;
+use super::signature::header_map;
+use super::{Context, Keys, Role, profile, sts, variable};
+use crate::error::refuse;
+use crate::{Error, Result};
 
 const METADATA_TIME: Duration = Duration::from_secs(2);
-const RENEW_BEFORE: SignedDuration = SignedDuration::from_mins(5);
-const RENEW_INTERVAL_MIN: SignedDuration = SignedDuration::from_secs(10);
 
 #[derive(Clone)]
 pub enum Source {
-    Keys(Credentials),
+    Keys(Keys),
     /// The first of the next five that is set up.
     Chain,
     Environment,
@@ -45,29 +46,25 @@ impl Source {
             "EC2ContainerCredentialsProviderWrapper" if container_url().is_some() => Source::Container,
             "EC2ContainerCredentialsProviderWrapper" => Source::Instance,
             _ => {
-                return Err(Error::config(format_args!(
+                return Err(Error::Refused(format!(
                     "{key} must be a provider of the AWS SDK. Java classes cannot be loaded."
                 )));
             }
         })
     }
 
-    /// The keys, if they are set.
-    pub fn of_keys(id: &str, secret: &str) -> Result<Option<Source>> {
-        if id.is_empty() != secret.is_empty() {
-            return Err(Error::config("aws.access.key.id and aws.secret.access.key must be set together"));
-        }
-        Ok((!id.is_empty()).then(|| Source::Keys(Credentials::new(id, secret))))
-    }
-
-    pub(super) fn fetch(&self, region: &str) -> Result<Lease> {
-        self.find(region)?.ok_or_else(|| {
-            Error::failed("The sink finds no AWS credentials. Set aws.access.key.id and aws.secret.access.key, or give the worker a role.")
-        })
+    pub(super) fn fetch(&self, context: &Context) -> Result<Lease> {
+        let Some(lease) = self.find(context)? else {
+            refuse!(
+                "Barnabas finds no AWS credentials. Set {}, or give the machine a role.",
+                context.key_settings
+            );
+        };
+        Ok(lease)
     }
 
     /// `None` if the source is not set up. A source that is set up and fails does not give way to another identity.
-    fn find(&self, region: &str) -> Result<Option<Lease>> {
+    fn find(&self, context: &Context) -> Result<Option<Lease>> {
         match self {
             Source::Keys(keys) => Ok(Some(Lease { keys: keys.clone(), ends: Timestamp::MAX })),
             Source::Chain => {
@@ -78,14 +75,16 @@ impl Source {
                     Source::Container,
                     Source::Instance,
                 ];
-                all.iter().find_map(|source| source.find(region).transpose()).transpose()
+                all.iter().find_map(|source| source.find(context).transpose()).transpose()
             }
             Source::Environment => {
-                Credentials::from_env().map(Source::Keys).map_or(Ok(None), |keys| keys.find(region))
+                let keys = variable("AWS_ACCESS_KEY_ID").zip(variable("AWS_SECRET_ACCESS_KEY"));
+                let Some((id, secret)) = keys else { return Ok(None) };
+                Source::Keys(Keys::new(&id, &secret, variable("AWS_SESSION_TOKEN").as_deref())).find(context)
             }
             Source::WebIdentity => {
                 match variable("AWS_ROLE_ARN").zip(variable("AWS_WEB_IDENTITY_TOKEN_FILE")) {
-                    Some((arn, path)) => sts::assume_with_token(&arn, &read_token(&path)?, region).map(Some),
+                    Some((arn, path)) => sts::assume_with_token(&arn, &read_token(&path)?, context).map(Some),
                     None => Ok(None),
                 }
             }
@@ -93,21 +92,22 @@ impl Source {
                 let Some(source) = profile::load()? else { return Ok(None) };
                 // Other programs renew the keys in the file.
                 let ends = Timestamp::now() + RENEW_BEFORE * 2;
-                source.fetch(region).map(|lease| Some(Lease { ends: lease.ends.min(ends), ..lease }))
+                source.fetch(context).map(|lease| Some(Lease { ends: lease.ends.min(ends), ..lease }))
             }
             Source::Container => container_url().map(|url| from_container(&url)).transpose(),
             Source::Instance => {
                 let is_disabled =
                     variable("AWS_EC2_METADATA_DISABLED").is_some_and(|it| it.eq_ignore_ascii_case("true"));
-                (!is_disabled).then(from_instance).transpose()
+                (!is_disabled).then(|| from_instance(context)).transpose()
             }
-            Source::Role(role) => role.assume(region).map(Some),
+            Source::Role(role) => role.assume(context).map(Some),
         }
     }
 }
 
+#[derive(Clone)]
 pub struct Lease {
-    pub keys: Credentials,
+    pub keys: Keys,
     pub ends: Timestamp,
 }
 
@@ -116,67 +116,40 @@ impl Lease {
     pub fn read(field: impl Fn(&str) -> Option<String>) -> Result<Lease> {
         let lease = || {
             let token = field("Token").or_else(|| field("SessionToken"))?;
-            let keys = Credentials::new_with_token(field("AccessKeyId")?, field("SecretAccessKey")?, token);
+            let keys = Keys::new(&field("AccessKeyId")?, &field("SecretAccessKey")?, Some(&token));
             Some(Lease { keys, ends: field("Expiration")?.parse().ok()? })
         };
         lease().ok_or_else(|| {
-            Error::retriable("The source of AWS credentials has given an incomplete response.")
+            Error::Failed("The source of AWS credentials has given an incomplete response.".to_owned())
         })
     }
 }
 
-/// The credentials of one task.
-pub struct Login {
-    source: Source,
-    region: String,
-    /// With the time at which it is renewed.
-    lease: Mutex<Option<(Lease, Timestamp)>>,
-}
-
-impl Login {
-    pub fn new(source: Source, region: &str) -> Login {
-        Login { source, region: region.to_owned(), lease: Mutex::new(None) }
-    }
-
-    /// If the renewal fails, the old credentials serve until they expire.
-    pub fn current(&self) -> Result<Credentials> {
-        let (mut held, now) = (self.lock(), Timestamp::now());
-        let lease = match held.take() {
-            Some((lease, due)) if now < due => return Ok(held.insert((lease, due)).0.keys.clone()),
-            old => {
-                let valid = old.map(|(lease, _)| lease).filter(|lease| now < lease.ends);
-                self.source.fetch(&self.region).or_else(|error| valid.ok_or(error))?
-            }
-        };
-        let due = lease.ends.checked_sub(RENEW_BEFORE).unwrap_or(now).max(now + RENEW_INTERVAL_MIN);
-        Ok(held.insert((lease, due)).0.keys.clone())
-    }
-
-    pub fn expire(&self) {
-        *self.lock() = None;
-    }
-
-    fn lock(&self) -> MutexGuard<'_, Option<(Lease, Timestamp)>> {
-        self.lease.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-pub fn variable(name: &str) -> Option<String> {
-    std::env::var(name).ok().filter(|value| !value.trim().is_empty())
-}
-
 fn read_token(path: &str) -> Result<String> {
     let text = std::fs::read_to_string(path).map(|text| text.trim().to_owned());
-    text.map_err(|error| Error::failed(format_args!("Cannot read the token in {path}: {error}")))
+    text.map_err(|error| Error::Refused(format!("Cannot read the token in {path}: {error}")))
 }
 
 /// A request to a source of credentials. It trusts the system's authorities.
-pub fn ask(method: &str, url: &Url, headers: &Headers, body: &str, time: Duration) -> Result<Answer> {
-    let http = Http::new((url.scheme() == "https").then(Properties::new).as_ref(), None)?;
+pub fn ask(
+    (method, url): (&str, &Url),
+    headers: HeaderMap,
+    body: &str,
+    proxy: Option<Proxy>,
+    time: Duration,
+) -> Result<Answer> {
+    let ssl = (url.scheme() == "https").then(tls::Properties::new);
+    let http = Http::new(ssl.as_ref(), "the system's authorities are trusted", proxy)?;
     let answer = http.send(method, url, headers, body.as_bytes(), time);
-    let answer = answer.map_err(|error| error.context("The sink gets no AWS credentials"))?;
+    let answer =
+        answer.map_err(|error| error.reworded(|text| format!("Cannot get AWS credentials: {text}")))?;
     let what = format!("{} refuses to give AWS credentials", url.origin().ascii_serialization());
     if answer.is_success() { Ok(answer) } else { Err(answer.error(&what)) }
+}
+
+/// A request to a service of this machine, which no proxy can reach.
+fn ask_machine(method: &str, url: &Url, headers: &Headers) -> Result<Answer> {
+    ask((method, url), header_map(url, headers)?, "", None, METADATA_TIME)
 }
 
 fn from_json(answer: &Answer) -> Result<Lease> {
@@ -199,31 +172,28 @@ fn from_container(url: &str) -> Result<Lease> {
         other => other == Some(Host::Domain("localhost")),
     };
     if !is_near && url.scheme() != "https" {
-        return Err(Error::config(
-            "AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, or an address of this machine",
-        ));
+        refuse!("AWS_CONTAINER_CREDENTIALS_FULL_URI must be https, or an address of this machine");
     }
     let token =
         variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE").map(|path| read_token(&path)).transpose()?;
     let token = token.or_else(|| variable("AWS_CONTAINER_AUTHORIZATION_TOKEN"));
     let headers = token.map(|token| ("authorization", token)).into_iter().collect();
-    from_json(&ask("GET", &url, &headers, "", METADATA_TIME)?)
+    from_json(&ask_machine("GET", &url, &headers)?)
 }
 
 /// The role of an EC2 instance, by version 2 of the metadata service.
-fn from_instance() -> Result<Lease> {
+fn from_instance(context: &Context) -> Result<Lease> {
     const ENDPOINT: &str = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
     let base = variable(ENDPOINT).unwrap_or_else(|| "http://169.254.169.254".to_owned());
     let call = |method, path: &str, header: (&'static str, &str)| {
         let url = parse_url(ENDPOINT, &format!("{}/latest/{path}", base.trim_end_matches('/')))?;
-        ask(method, &url, &vec![(header.0, header.1.to_owned())], "", METADATA_TIME)
+        ask_machine(method, &url, &vec![(header.0, header.1.to_owned())])
     };
     let token =
         call("PUT", "api/token", ("x-aws-ec2-metadata-token-ttl-seconds", "60")).map_err(|error| {
             // The service is slow at times and limits its requests, so a timeout stays retriable.
-            let advice = "Outside EC2, set aws.access.key.id and aws.secret.access.key. In a container on EC2, the \
-                          instance's metadata options need a hop limit of 2.";
-            Error::new(error.kind(), format_args!("{error} {advice}"))
+            let advice = "In a container on EC2, the instance's metadata options need a hop limit of 2.";
+            error.reworded(|text| format!("{text} Outside EC2, set {}. {advice}", context.key_settings))
         })?;
     let get = |role: &str| {
         call(

@@ -1,13 +1,14 @@
-//! HTTP for S3 and for the sources of credentials. Redirects are not followed and the environment's proxy is not used, so
-//! a signature or a token reaches only the configured addresses. No message has a URL's query, which holds the signature.
+//! Blocking HTTP for the S3 sink and the sources of credentials. Redirects are not followed and the environment's proxy is
+//! not used, so a signature or a token reaches only the configured addresses.
 
 use std::time::Duration;
 
-use connect_api::{Error, Properties, Result};
 use http_client::http::{HeaderMap, Request};
 use http_client::{Client, Options, Proxy};
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use url::Url;
+
+use crate::{Error, Result};
 
 const ANSWER_BYTES_MAX: u64 = 32 << 20;
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
@@ -27,7 +28,7 @@ impl Answer {
 
     /// The text of the first XML element with this name.
     pub fn element(&self, name: &str) -> Option<String> {
-        let text = self.body.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0;
+        let text = element(&self.body, name)?;
         let entities = [
             ("&lt;", "<"),
             ("&gt;", ">"),
@@ -36,9 +37,7 @@ impl Answer {
             ("&apos;", "'"),
             ("&amp;", "&"),
         ];
-        Some(
-            entities.iter().fold(text.trim().to_owned(), |text, (entity, plain)| text.replace(entity, plain)),
-        )
+        Some(entities.iter().fold(text.to_owned(), |text, (entity, plain)| text.replace(entity, plain)))
     }
 
     /// The code of an error. S3 can send one with the status 200.
@@ -73,8 +72,8 @@ impl Answer {
         let advice = match (&*code, self.status) {
             ("NoSuchBucket", _) => " Create the bucket, or correct its name.",
             ("InvalidAccessKeyId" | "SignatureDoesNotMatch", _) => " Check the access key and its secret.",
-            ("AuthorizationQueryParametersError", _) | (_, 300..400) => " Check the region and the URL.",
-            (_, 403) => " Check the permissions of the credentials, and the worker's clock.",
+            ("AuthorizationHeaderMalformed", _) | (_, 300..400) => " Check the region and the URL.",
+            (_, 403) => " Check the permissions of the credentials, and this machine's clock.",
             _ => "",
         };
         // The message for a wrong signature can repeat the request.
@@ -82,37 +81,47 @@ impl Answer {
         let said: String = format!("{code} {said}").chars().filter(|it| !it.is_control()).take(300).collect();
         let said = format!("{} {said}", self.status);
         let message = format!("{what}: {}.{advice}", said.trim_end_matches([' ', '.']));
-        if self.is_transient() { Error::retriable(message) } else { Error::failed(message) }
+        if self.is_transient() { Error::Failed(message) } else { Error::Refused(message) }
     }
+}
+
+/// The text of the first XML element with this name, with its entities as they are.
+pub fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+    Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0.trim())
 }
 
 #[derive(Clone)]
 pub struct Http {
     client: Client,
+    /// Where the trusted certificates come from, for messages.
+    trust: &'static str,
     /// About TLS settings that have no effect.
     pub warnings: Vec<String>,
 }
 
 impl Http {
     /// `ssl` has the `ssl.*` settings, if any address may be `https`.
-    pub fn new(ssl: Option<&Properties>, proxy: Option<Proxy>) -> Result<Http> {
-        let loaded = ssl.map(tls::ClientTls::load).transpose().map_err(Error::config)?;
+    pub fn new(ssl: Option<&tls::Properties>, trust: &'static str, proxy: Option<Proxy>) -> Result<Http> {
+        let loaded =
+            ssl.map(tls::ClientTls::load).transpose().map_err(|error| Error::Refused(error.to_string()))?;
         let (tls, warnings) = loaded.map(|tls| (Some(tls.config), tls.warnings)).unwrap_or_default();
-        Ok(Http { client: Client::new(Options { tls, proxy, ..Options::default() }), warnings })
+        Ok(Http { client: Client::new(Options { tls, proxy, ..Options::default() }), trust, warnings })
     }
 
     pub fn send(
         &self,
         method: &str,
         url: &Url,
-        headers: &Headers,
+        headers: HeaderMap,
         body: &[u8],
         time: Duration,
     ) -> Result<Answer> {
-        let request = Request::builder().method(method).uri(url.as_str());
-        let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, value));
+        let mut request = Request::builder().method(method).uri(url.as_str());
+        if let Some(own) = request.headers_mut() {
+            *own = headers;
+        }
         let body = matches!(method, "PUT" | "POST").then_some(body);
-        let failed = |error| explain(&url.origin().ascii_serialization(), error);
+        let failed = |error| explain(url, self.trust, error);
         let (head, body) = self.client.send(request, body, time).map_err(failed)?.into_parts();
         let body = body.read(ANSWER_BYTES_MAX).map_err(failed)?;
         Ok(Answer {
@@ -123,18 +132,20 @@ impl Http {
     }
 }
 
-fn explain(origin: &str, error: http_client::Error) -> Error {
+pub(super) fn invalid_request(url: &Url) -> Error {
+    let origin = url.origin().ascii_serialization();
+    Error::Refused(format!("A setting has a character that a request to {origin} cannot have."))
+}
+
+fn explain(url: &Url, trust: &str, error: http_client::Error) -> Error {
+    let origin = url.origin().ascii_serialization();
     match error {
-        http_client::Error::InvalidRequest(_) | http_client::Error::InvalidUrl(_) => {
-            Error::failed(format_args!("A setting has a character that a request to {origin} cannot have."))
-        }
-        http_client::Error::Timeout { .. } => {
-            Error::retriable(format_args!("{origin} has not responded in time."))
-        }
+        http_client::Error::InvalidRequest(_) | http_client::Error::InvalidUrl(_) => invalid_request(url),
+        http_client::Error::Timeout { .. } => Error::Failed(format!("{origin} has not responded in time.")),
         http_client::Error::Tls(reason) => {
-            Error::failed(format_args!("The TLS handshake with {origin} fails (s3.ssl.*): {reason}"))
+            Error::Refused(format!("The TLS handshake with {origin} fails ({trust}): {reason}"))
         }
-        other => Error::retriable(format_args!("{origin} cannot be reached: {other}")),
+        other => Error::Failed(format!("{origin} cannot be reached: {other}")),
     }
 }
 
@@ -144,36 +155,10 @@ pub fn parse_url(name: &str, text: &str) -> Result<Url> {
     let text = if text.contains("://") { text.to_owned() } else { format!("https://{text}") };
     let url = Url::parse(&text).ok().filter(|url| matches!(url.scheme(), "http" | "https"));
     url.filter(|url| url.username().is_empty() && url.password().is_none()).ok_or_else(|| {
-        Error::config(format_args!(
+        Error::Refused(format!(
             "{name} must be a URL such as http://localhost:9000, without a user or a password"
         ))
     })
-}
-
-/// The proxy of `s3.proxy.url`. `user` and `password` win over those in the URL.
-pub fn parse_proxy(url: &str, user: &str, password: &str) -> Result<Option<Proxy>> {
-    if url.is_empty() {
-        return match (user, password) {
-            ("", "") => Ok(None),
-            _ => Err(Error::config("s3.proxy.url must be set for proxy authentication")),
-        };
-    }
-    let read = || {
-        let url = Url::parse(url).ok().filter(|url| matches!(url.scheme(), "http" | "https"))?;
-        // After a / or a # in the password, the parser takes the start of the login for the server.
-        if url.path() != "/" || url.query().is_some() || url.fragment().is_some() {
-            return None;
-        }
-        let choose = |own: &str, of_url| match own {
-            "" => percent_decode_str(of_url).decode_utf8_lossy().into_owned(),
-            own => own.to_owned(),
-        };
-        let user = choose(user, url.username());
-        let password = choose(password, url.password().unwrap_or_default());
-        let host = format!("{}://{}", url.scheme(), url.host_str()?);
-        Proxy::new(&host, url.port_or_known_default()?, &user, &password)
-    };
-    read().map(Some).ok_or_else(|| Error::config("s3.proxy.url must be a URL such as http://proxy:3128"))
 }
 
 /// `a=1&b=2`

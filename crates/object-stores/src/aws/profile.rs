@@ -3,17 +3,14 @@
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
 
-use connect_api::{Error, Result};
-use rusty_s3::Credentials;
-
-use super::credentials::variable;
-use super::{Role, Source};
+use super::{Keys, Role, Source, variable};
+use crate::{Error, Result};
 
 /// The values by profile and key.
 #[derive(Default)]
 pub struct Profiles(BTreeMap<String, BTreeMap<String, String>>);
 
-/// The source of the worker's profile, if it has one.
+/// The source of the process's profile, if it has one.
 pub fn load() -> Result<Option<Source>> {
     let mut profiles = Profiles::default();
     for (name, file) in [("AWS_CONFIG_FILE", "config"), ("AWS_SHARED_CREDENTIALS_FILE", "credentials")] {
@@ -23,7 +20,7 @@ pub fn load() -> Result<Option<Source>> {
         match std::fs::read(&path) {
             Ok(bytes) => profiles.read(&String::from_utf8_lossy(&bytes)),
             Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::PermissionDenied) => {}
-            Err(error) => return Err(Error::failed(format_args!("Cannot read {path}: {error}"))),
+            Err(error) => return Err(Error::Refused(format!("Cannot read {path}: {error}"))),
         }
     }
     match variable("AWS_PROFILE") {
@@ -51,20 +48,17 @@ impl Profiles {
 
     pub fn required(&self, name: &str, depth: usize) -> Result<Source> {
         self.source(name, depth)?
-            .ok_or_else(|| Error::failed(format_args!("The AWS profile {name} has neither keys nor a role.")))
+            .ok_or_else(|| Error::Refused(format!("The AWS profile {name} has neither keys nor a role.")))
     }
 
     fn source(&self, name: &str, depth: usize) -> Result<Option<Source>> {
         let get = |key: &str| self.0.get(name)?.get(key).map(String::as_str);
-        let keys = get("aws_access_key_id").zip(get("aws_secret_access_key")).map(|(id, secret)| {
-            Source::Keys(match get("aws_session_token") {
-                Some(token) => Credentials::new_with_token(id, secret, token),
-                None => Credentials::new(id, secret),
-            })
-        });
+        let keys = get("aws_access_key_id")
+            .zip(get("aws_secret_access_key"))
+            .map(|(id, secret)| Source::Keys(Keys::new(id, secret, get("aws_session_token"))));
         let unusable = || {
-            Error::failed(format_args!(
-                "The AWS profile {name} needs keys, or role_arn with source_profile or credential_source. The sink does not use SSO or credential_process."
+            Error::Refused(format!(
+                "The AWS profile {name} needs keys, or role_arn with source_profile or credential_source. Barnabas does not use SSO or credential_process."
             ))
         };
         let Some(arn) = get("role_arn").filter(|_| depth == 0 || keys.is_none()) else {

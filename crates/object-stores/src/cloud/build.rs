@@ -10,6 +10,7 @@ use object_store::{BackoffConfig, RetryConfig};
 
 use super::Client;
 use super::transport::Transport;
+use crate::aws::{self, Context, Login, domain, variable};
 use crate::location::{Bucket, Provider, S3};
 use crate::{Error, Location, Result};
 
@@ -37,7 +38,8 @@ pub fn client(location: &Location, bucket: &Bucket) -> Result<Arc<dyn Client>> {
     };
     match &bucket.provider {
         Provider::S3(s3) => {
-            let builder = s3_builder(bucket, s3, endpoint).with_retry(RETRIES).with_http_connector(transport);
+            let builder =
+                s3_builder(location, bucket, s3, endpoint).with_retry(RETRIES).with_http_connector(transport);
             Ok(Arc::new(builder.build().map_err(|_| invalid("access.key.id", "secret.access.key"))?))
         }
         Provider::Google { credentials_file, credentials_json } => {
@@ -70,20 +72,20 @@ pub fn client(location: &Location, bucket: &Bucket) -> Result<Arc<dyn Client>> {
     }
 }
 
-fn s3_builder(bucket: &Bucket, s3: &S3, endpoint: Option<&str>) -> AmazonS3Builder {
-    let variable = |name| std::env::var(name).ok().filter(|value: &String| !value.is_empty());
+fn s3_builder(location: &Location, bucket: &Bucket, s3: &S3, endpoint: Option<&str>) -> AmazonS3Builder {
     let region =
         s3.region.clone().or_else(|| variable("AWS_REGION")).or_else(|| variable("AWS_DEFAULT_REGION"));
     let region = region.unwrap_or_else(|| "us-east-1".to_owned());
-    let domain = if region.starts_with("cn-") { "amazonaws.com.cn" } else { "amazonaws.com" };
-    let mut endpoint = endpoint.map_or_else(|| format!("https://s3.{region}.{domain}"), str::to_owned);
+    let mut endpoint =
+        endpoint.map_or_else(|| format!("https://s3.{region}.{}", domain(&region)), str::to_owned);
     if !s3.is_path_style {
         endpoint = endpoint.replacen("://", &format!("://{}.", bucket.name), 1);
     }
-    let mut builder = match &s3.keys {
-        Some((id, secret)) => AmazonS3Builder::new().with_access_key_id(id).with_secret_access_key(secret),
-        None => AmazonS3Builder::from_env(),
-    };
+    let key_settings =
+        format!("{} and {}", location.name("access.key.id"), location.name("secret.access.key"));
+    let context = Context { region: region.clone(), key_settings, proxy: bucket.proxy.clone() };
+    let login = aws::Provider::new(Login::new(s3.source.clone(), context));
+    let mut builder = AmazonS3Builder::new().with_credentials(Arc::new(login));
     if let Some(checksum) = s3.checksum {
         builder = builder.with_checksum_algorithm(checksum);
     }

@@ -10,6 +10,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::Cloud;
 use super::transport::{Failure, last_failure};
 use crate::Error;
+use crate::aws::element;
 use crate::location::Provider;
 
 const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(5);
@@ -19,6 +20,14 @@ impl Cloud {
     /// Must be called before the call's next request.
     pub(super) fn explain(&self, verb: &str, what: impl Display, error: &object_store::Error) -> Error {
         use object_store::Error::{AlreadyExists, NotFound, Precondition};
+        let mut cause: &dyn std::error::Error = error;
+        while let Some(source) = cause.source() {
+            cause = source;
+        }
+        // The sources of AWS credentials explain their own errors.
+        if let Some(own) = cause.downcast_ref::<Error>() {
+            return own.clone();
+        }
         let start = format!("cannot {verb} {what} in {}", self.location);
         let failure = last_failure();
         let response = failure.as_ref().and_then(|failure| failure.response.as_ref().ok());
@@ -46,13 +55,6 @@ impl Cloud {
             },
             // The status was 200, but the body is an error or makes no sense.
             (_, None) => {
-                let mut cause: &dyn std::error::Error = error;
-                while let Some(source) = cause.source() {
-                    cause = source;
-                }
-                if let Some(own) = cause.downcast_ref::<Error>() {
-                    return own.clone();
-                }
                 let text = cause.to_string();
                 match element(&text, "Code") {
                     Some(code) => {
@@ -171,11 +173,6 @@ fn header<'a>(response: &'a Response<Bytes>, name: &str) -> Option<&'a str> {
 fn code(response: &Response<Bytes>) -> String {
     let body = String::from_utf8_lossy(response.body());
     header(response, "x-ms-error-code").or_else(|| element(&body, "Code")).unwrap_or_default().to_owned()
-}
-
-/// The text of the first XML element with this name.
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
-    Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0.trim())
 }
 
 fn quote(code: &str, body: &str) -> String {

@@ -3,6 +3,7 @@
 use super::keys::{Values, non_empty};
 use super::{Location, Properties, TIERING_PREFIX};
 use crate::Result;
+use crate::aws::Source;
 use crate::error::refuse;
 
 const SWITCH: &str = "remote.log.storage.system.enable";
@@ -173,6 +174,12 @@ impl Plugin<'_> {
         let key_prefix = self.keys.remove("key.prefix").unwrap_or_default();
         match backend.scheme {
             "file" => return values.into_directory(&place, &key_prefix),
+            "s3" if !values.values.contains_key("access.key.id") => {
+                const KEY: &str = "storage.aws.credentials.provider.class";
+                if let Some(class) = self.keys.remove(KEY) {
+                    values.default_source = Source::of_class(&format!("{prefix}{KEY}"), &class)?;
+                }
+            }
             "az" => self.read_connection_string(&mut values),
             // Without other credentials, the default ones are used anyway.
             "gs" if self.keys.get("storage.gcs.credentials.default").is_some_and(|value| value == "true") => {

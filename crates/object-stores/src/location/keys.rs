@@ -8,6 +8,7 @@ use percent_encoding::percent_decode_str;
 use url::{Host, Url};
 
 use super::{Bucket, Location, Properties, Provider, S3, Service};
+use crate::aws::{Keys, Source};
 use crate::error::refuse;
 use crate::store::parse_key;
 use crate::{Error, Result};
@@ -34,6 +35,8 @@ pub const SUB_KEYS: [&str; 14] = [
 pub struct Values {
     pub values: BTreeMap<&'static str, String>,
     pub names: BTreeMap<&'static str, String>,
+    /// For S3 without an access key.
+    pub default_source: Source,
 }
 
 impl Values {
@@ -45,7 +48,7 @@ impl Values {
                 values.insert(*key, value.to_owned());
             }
         }
-        Values { values, names }
+        Values { values, names, default_source: Source::Chain }
     }
 
     pub fn into_location(mut self) -> Result<Option<Location>> {
@@ -131,19 +134,16 @@ impl Values {
             Some("none") => None,
             Some(_) => refuse!("{} must be crc64nvme, sha256 or none", self.names["checksum"]),
         };
-        let keys = match (self.take("access.key.id"), self.take("secret.access.key")) {
-            (Some(id), Some(secret)) => Some((id, secret)),
-            (None, None) => None,
+        let source = match (self.take("access.key.id"), self.take("secret.access.key")) {
+            (Some(id), Some(secret)) => Source::Keys(Keys::new(&id, &secret, None)),
+            (None, None) => self.default_source.clone(),
             _ => refuse!(
                 "{} and {} must be set together",
                 self.names["access.key.id"],
                 self.names["secret.access.key"]
             ),
         };
-        if keys.as_ref().is_some_and(|(id, _)| !id.bytes().all(|byte| byte.is_ascii_graphic())) {
-            refuse!("{} has a character that no access key has", self.names["access.key.id"]);
-        }
-        Ok(S3 { region, is_path_style: is_path_style || needs_path, keys, checksum })
+        Ok(S3 { region, is_path_style: is_path_style || needs_path, source, checksum })
     }
 
     fn azure(&mut self) -> Result<Provider> {

@@ -54,7 +54,7 @@ pub(crate) enum Provider {
 pub(crate) struct S3 {
     pub region: Option<String>,
     pub is_path_style: bool,
-    pub keys: Option<(String, String)>,
+    pub source: crate::aws::Source,
     pub checksum: Option<object_store::aws::Checksum>,
 }
 

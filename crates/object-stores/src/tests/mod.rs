@@ -1,6 +1,11 @@
 //! What every store must do, and the stores that need no server.
 
 mod directory;
+mod faults;
+mod fuzz;
+mod locations;
+mod mock;
+mod servers;
 
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
