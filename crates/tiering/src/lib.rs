@@ -8,6 +8,8 @@ mod error;
 #[cfg(test)]
 mod format_tests;
 pub mod layout;
+#[cfg(test)]
+mod model_tests;
 pub mod read;
 mod record;
 mod remote_log;

@@ -35,7 +35,7 @@ fn produce_batch(cluster: &mut Cluster, connection: ConnectionId, records: Bytes
     answer.base_offset
 }
 
-fn alter(cluster: &mut Cluster, connection: ConnectionId, path: &str, topic: &str) -> ErrorCode {
+pub fn alter(cluster: &mut Cluster, connection: ConnectionId, path: &str, topic: &str) -> ErrorCode {
     let topics = vec![AlterReplicaLogDirTopic { name: topic.to_owned().into(), partitions: vec![0] }];
     let dirs = vec![AlterReplicaLogDir { path: path.to_owned().into(), topics }];
     let Response::AlterReplicaLogDirs(response) =

@@ -31,4 +31,5 @@ mod replication;
 mod replication_random;
 mod share_groups;
 mod support;
+mod tiered;
 mod transactions;

@@ -68,7 +68,7 @@ impl Log {
         Ok(())
     }
 
-    fn write_synced_snapshot(&self, offset: Offset, producers: &ProducerState) -> Result<()> {
+    pub(super) fn write_synced_snapshot(&self, offset: Offset, producers: &ProducerState) -> Result<()> {
         let bytes = encode_snapshot(producers.entries());
         let file = self.folder.open(offset, SNAPSHOT, OpenMode::CreateOrOpen)?;
         self.folder.names_unsynced.set(true);

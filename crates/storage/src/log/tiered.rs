@@ -6,7 +6,7 @@ use types::{LeaderEpoch, Offset};
 
 use super::Log;
 use crate::checkpoint::{self, LEADER_EPOCH};
-use crate::error::{AtPath, Result};
+use crate::error::{AtPath, Result, had_resources};
 use crate::leader_epochs::LeaderEpochs;
 use crate::names::SNAPSHOT;
 use crate::producer::{ProducerState, decode_snapshot, encode_snapshot};
@@ -137,7 +137,13 @@ impl Log {
             self.replay_producers(from, offset)
         });
         let earlier = std::mem::replace(&mut self.producers, current);
-        replayed.map(|()| encode_snapshot(earlier.entries()))
+        replayed?;
+        // The next segment may need this snapshot, when the batches before it are gone.
+        if had_resources(self.write_synced_snapshot(offset, &earlier))? {
+            let at = self.snapshots.partition_point(|other| *other < offset);
+            self.snapshots.insert(at, offset);
+        }
+        Ok(encode_snapshot(earlier.entries()))
     }
 
     /// `None` if the snapshot is missing or damaged.

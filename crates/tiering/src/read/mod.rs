@@ -6,6 +6,8 @@ mod cache;
 mod content;
 mod indexes;
 mod reader;
+#[cfg(test)]
+mod tests;
 
 pub use cache::{Cache, Downloaded};
 pub use reader::{Reader, RemoteRead, TimeSearch};

@@ -233,11 +233,13 @@ impl Cluster {
         let opened = usable.iter().map(open).collect();
         let (directories, found) = Directories::start(opened, shards).unwrap();
         let directories = Arc::new(directories);
+        // A node that restarts later draws other ids.
+        let elapsed_us = self.now.monotonic_us - 1_000_000;
         let shard = |(id, found): (u16, _)| {
             Shard::new(ShardOptions {
                 id: ShardId(id),
                 node: config.clone(),
-                random: Random::new(u64::from(id) + 100 * node as u64),
+                random: Random::new(u64::from(id) + 100 * node as u64 + elapsed_us),
                 logs: ShardLogs { directories: directories.clone(), found },
             })
         };

@@ -1,0 +1,107 @@
+//! Retention, DeleteRecords, turning tiering off, and deleting a topic.
+
+use protocol::records::metadata::RemoveTopicRecord;
+
+use super::*;
+use crate::cluster::bucket::Health;
+use crate::replication::delete_records_before;
+
+#[test]
+fn retention_counts_remote_and_local_records_together() {
+    let mut test = Tiered::new(&[1, 2], &[("retention.bytes", "10000")]);
+    test.produce(22);
+    test.cluster.pass(ROUND_MS);
+    test.assert_records_from(12);
+    assert_eq!(test.cluster.bucket.objects.len(), 6);
+    test.configure(&[("retention.ms", "5000")]);
+    test.cluster.pass(10_000);
+    test.assert_records_from(22);
+    assert_eq!(test.cluster.bucket.objects.len(), 0);
+    let sizes = [1, 2].map(|node| test.cluster.metrics(node).partitions[0].size);
+    assert_eq!(sizes, [0, 0]);
+}
+
+/// KAFKA-20732: a new leader counted the records that were both local and remote twice. KAFKA-17995: a huge
+/// `retention.ms` overflowed.
+#[test]
+fn a_new_leader_deletes_nothing_within_retention() {
+    let forever = i64::MAX.to_string();
+    let limits =
+        [("retention.bytes", "25000"), ("local.retention.bytes", "25000"), ("retention.ms", &forever)];
+    let mut test = Tiered::new(&[1, 2], &limits);
+    test.produce(22);
+    test.cluster.kill(2, false);
+    test.cluster.start(2);
+    test.elect(2, &[1, 2]);
+    test.cluster.pass(5_000);
+    assert_eq!((test.cluster.bucket.segment_count(), test.local_segments(2)), (5, 6));
+    test.assert_records_from(0);
+}
+
+#[test]
+fn retention_frees_the_disk_while_the_store_is_down() {
+    let mut test = Tiered::new(&[1], &[("retention.bytes", "10000")]);
+    test.cluster.bucket.health = Health::Refusing;
+    test.produce(22);
+    test.cluster.pass(ROUND_MS);
+    test.assert_records_from(12);
+    assert_eq!(test.local_segments(1), 3);
+}
+
+#[test]
+fn a_new_leader_finishes_a_deletion_that_it_has_not_heard_of() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    test.produce(13);
+    test.cluster.pass(ROUND_MS);
+    test.cluster.kill(2, false);
+    test.cluster.bucket.health = Health::Refusing;
+    test.call(2, delete_records_before(8));
+    test.cluster.pass(ROUND_MS);
+    assert_eq!(test.statistics().gauges.delete_lag_segments, 2);
+    test.cluster.kill(1, false);
+    test.cluster.bucket.health = Health::Up;
+    test.cluster.start(2);
+    test.elect(2, &[2]);
+    test.cluster.pass(ROUND_MS);
+    test.assert_records_from(8);
+    assert_eq!(test.cluster.bucket.objects.len(), 3);
+    assert!(!test.has_logged("no local or remote segment"));
+}
+
+#[test]
+fn copies_can_be_stopped_and_tiering_turned_off() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    test.produce(9);
+    test.cluster.pass(ROUND_MS);
+    test.configure(&[("remote.log.copy.disable", "true"), ("local.retention.bytes", "-2")]);
+    test.produce(8);
+    test.cluster.pass(ROUND_MS);
+    assert_eq!(test.cluster.bucket.segment_count(), 2);
+    test.assert_records_from(0);
+    test.configure(&[("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")]);
+    test.cluster.pass(ROUND_MS);
+    assert_eq!(test.cluster.bucket.objects.len(), 0);
+    test.assert_records_from(8);
+}
+
+#[test]
+fn the_objects_of_a_deleted_topic_are_removed_also_after_a_restart() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    test.produce(9);
+    test.cluster.bucket.health = Health::LosingResponses;
+    test.produce(4);
+    test.cluster.bucket.health = Health::Refusing;
+    test.cluster.commit(vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: test.topic })]);
+    for node in 1..=3 {
+        test.cluster.kill(node, false);
+        test.cluster.start(node);
+    }
+    test.cluster.pass(ROUND_MS);
+    assert_eq!(test.cluster.bucket.objects.len(), 7);
+    test.cluster.bucket.health = Health::Up;
+    test.cluster.pass(10_000);
+    assert_eq!(test.cluster.bucket.objects.len(), 0, "{:#?}", test.cluster.log);
+    let end = test.cluster.metrics(3).partitions[0].log_end_offset;
+    test.cluster.pass(10_000);
+    assert_eq!(test.cluster.metrics(3).partitions[0].log_end_offset, end, "the deletion has ended");
+}

@@ -1,0 +1,104 @@
+//! Uploads, and reads of what is no longer on the disk.
+
+use super::*;
+
+#[test]
+fn closed_segments_move_to_the_bucket_and_stay_readable() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    assert_eq!([EARLIEST_LOCAL, LATEST_TIERED, -6].map(|which| test.offset(which)), [0, -1, -1]);
+    test.produce(22);
+    assert_eq!(test.cluster.bucket.segment_count(), 5, "an upload does not wait for the timer");
+    assert!(test.cluster.bucket.objects.keys().all(|key| key.starts_with("prefix/t-")));
+    test.cluster.pass(ROUND_MS);
+    assert_eq!([1, 2].map(|node| test.local_segments(node)), [1, 1]);
+    assert_eq!([EARLIEST_LOCAL, LATEST_TIERED, -6].map(|which| test.offset(which)), [20, 19, 20]);
+    test.assert_records_from(0);
+    let statistics = test.statistics();
+    assert_eq!((statistics.gauges.remote_segments, statistics.counters.copy_requests), (5, 5));
+    assert_eq!(statistics.problem, None);
+    // Each segment has a manifest, an offset index and two blocks.
+    assert_eq!(test.cluster.bucket.reads.len(), 5 * 4, "nothing is downloaded twice");
+    test.leader = 2;
+    assert_eq!(values(&test.fetch(7, 1, false).records.bytes().unwrap())[0].0, 7, "from the follower");
+}
+
+#[test]
+fn records_are_found_by_time() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(22);
+    test.cluster.pass(ROUND_MS);
+    for offset in 0..22 {
+        assert_eq!(test.offset(test.first_ms + offset), offset);
+    }
+    assert_eq!(test.offset(0), 0);
+    assert_eq!(test.offset(test.first_ms + 22), -1);
+    assert_eq!(test.offset(-3), 21);
+    test.call(2, crate::replication::delete_records_before(6));
+    assert_eq!(test.offset(0), 6);
+    // The local records are now older than the remote ones.
+    test.first_ms -= 1000;
+    test.produce(7);
+    test.cluster.pass(ROUND_MS);
+    assert_eq!((test.offset(EARLIEST_LOCAL), test.offset(-3)), (28, 21));
+}
+
+/// KAFKA-19462: a remote read ignored the limits of the request.
+#[test]
+fn a_remote_read_keeps_the_byte_limit_but_has_one_batch() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(9);
+    test.cluster.pass(ROUND_MS);
+    for (max_bytes, count) in [(1, 1), (2000, 1), (2200, 2)] {
+        assert_eq!(values(&test.fetch(0, max_bytes, false).records.bytes().unwrap()).len(), count);
+    }
+}
+
+/// KAFKA-17801 and KAFKA-16780: a marker may lie in any later segment, and only segments with aborts are asked.
+#[test]
+fn aborted_transactions_are_listed_wherever_their_markers_are() {
+    for records_after_marker in [0, 12] {
+        let mut test = Tiered::new(&[1], &[]);
+        test.produce_as(producer(7, 0, true));
+        test.produce_as(producer(8, 0, true));
+        test.produce(20);
+        assert_eq!(test.cluster.bucket.segment_count(), 0, "an open transaction is not uploaded");
+        test.end_transaction(8, true);
+        test.end_transaction(7, false);
+        test.produce(records_after_marker);
+        test.cluster.pass(ROUND_MS);
+        assert!(test.offset(EARLIEST_LOCAL) >= 20);
+        let aborted = test.fetch(0, 1, true).aborted_transactions.unwrap();
+        assert_eq!(
+            aborted.iter().map(|one| (one.producer_id, one.first_offset)).collect::<Vec<_>>(),
+            [(7, 0)]
+        );
+        assert!(!test.cluster.bucket.reads.iter().any(|key| key.contains("0000016-")), "it has no abort");
+    }
+}
+
+#[test]
+fn a_missing_or_damaged_object_is_an_error_and_never_skipped() {
+    for suffix in [".log", ".indexes", ".rsm-manifest"] {
+        for is_removed in [true, false] {
+            let mut test = Tiered::new(&[1], &[]);
+            test.produce(9);
+            test.cluster.pass(ROUND_MS);
+            let objects = &mut test.cluster.bucket.objects;
+            let key = objects.keys().find(|key| key.ends_with(suffix)).unwrap().clone();
+            let original = objects.remove(&key).unwrap();
+            if !is_removed {
+                objects.insert(key.clone(), original.slice(..5));
+            }
+            let data = test.fetch(0, 1, false);
+            assert_eq!(
+                (ErrorCode::from(data.error_code), data.records.size()),
+                (ErrorCode::KafkaStorageError, 0)
+            );
+            assert!(test.statistics().problem.unwrap().contains(&key));
+            test.cluster.bucket.objects.insert(key, original);
+            test.cluster.pass(ROUND_MS);
+            test.assert_records_from(0);
+            assert_eq!(test.statistics().problem, None);
+        }
+    }
+}

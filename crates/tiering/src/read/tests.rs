@@ -1,0 +1,197 @@
+//! Reads of random segments through small caches, and of damaged objects.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use platform::Random;
+use records::{BatchBuilder, BatchOptions, Batches};
+use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, Uuid};
+
+use super::{Cache, Miss, Reader, TimeSearch};
+use crate::layout::{Manifest, ObjectKeys};
+use crate::store::{StoreError, StoreRequest};
+use crate::{Chain, Change, Lineage, RemoteLog, RemoteSegment, SegmentState};
+
+const PARTITION: TopicIdPartition = TopicIdPartition { topic_id: Uuid([1; 16]), partition: 0 };
+
+/// A remote log with gaps, in which each record has its offset as its timestamp.
+struct Case {
+    objects: BTreeMap<String, Bytes>,
+    remote: RemoteLog,
+    cache: Cache,
+    /// The offsets of all records.
+    offsets: Vec<i64>,
+    end: Offset,
+    now_us: u64,
+    downloaded: usize,
+}
+
+impl Case {
+    fn new(random: &mut Random, capacity: u64) -> Case {
+        let mut case = Case {
+            objects: BTreeMap::new(),
+            remote: RemoteLog::default(),
+            cache: Cache::new(capacity),
+            offsets: Vec::new(),
+            end: Offset::ZERO,
+            now_us: 0,
+            downloaded: 0,
+        };
+        for _ in 0..1 + random.below(4) {
+            case.add_segment(random);
+        }
+        case
+    }
+
+    fn add_segment(&mut self, random: &mut Random) {
+        let base = self.end;
+        let mut log = Vec::new();
+        let mut offset_index = Vec::new();
+        let mut time_index = Vec::new();
+        for _ in 0..1 + random.below(40) {
+            let first = self.end.plus(random.one_in(8).into());
+            let mut batch = BatchBuilder::new(BatchOptions { base_offset: first, ..Default::default() });
+            self.end = first.plus(1 + random.below(3) as i64);
+            for offset in first.0..self.end.0 {
+                batch.append(offset, None, Some(&vec![0; random.below(200) as usize]), &[]).unwrap();
+                self.offsets.push(offset);
+            }
+            if !log.is_empty() && random.one_in(2) {
+                let relative = ((self.end.0 - 1 - base.0) as u32).to_be_bytes();
+                offset_index.extend([relative, (log.len() as u32).to_be_bytes()].concat());
+                time_index.extend([&(self.end.0 - 1).to_be_bytes()[..], &relative].concat());
+            }
+            log.extend(batch.build_vec().unwrap());
+        }
+        let max_timestamp_ms = self.end.0 - 1;
+        self.end = self.end.plus(random.one_in(4).into());
+        let segment = RemoteSegment {
+            id: random.uuid(),
+            start_offset: base,
+            end_offset: self.end.plus(-1),
+            max_timestamp_ms,
+            size: log.len() as u32,
+            state: SegmentState::CopyStarted,
+            is_transaction_index_empty: false,
+            epochs: vec![(LeaderEpoch(0), base)].into(),
+            custom_metadata: None,
+        };
+        let manifest =
+            Manifest::plain(segment.size, [offset_index.len() as u32, time_index.len() as u32, 0, 0, 0]);
+        let keys = ObjectKeys::new("", "t", &PARTITION, &segment);
+        self.objects.insert(keys.manifest, manifest.encode("t", &PARTITION, &segment, NodeId(1), 0).into());
+        self.objects.insert(keys.indexes, [offset_index, time_index].concat().into());
+        self.objects.insert(keys.log, log.into());
+        let id = segment.id;
+        self.remote.apply(Change::Add(segment));
+        self.remote.apply(Change::Update { id, state: SegmentState::CopyFinished, custom_metadata: None });
+    }
+
+    /// Repeats a read, and does the downloads that it asks for.
+    fn run<T>(&mut self, mut read: impl FnMut(&mut Reader) -> Result<T, Miss>) -> Result<T, Miss> {
+        let epochs = [(LeaderEpoch(0), Offset::ZERO)];
+        let chain = Chain::new(&self.remote, Lineage { epochs: &epochs, end_offset: self.end });
+        for _ in 0..1000 {
+            let result = read(&mut Reader {
+                cache: &mut self.cache,
+                remote: &self.remote,
+                chain: &chain,
+                key_prefix: "",
+                topic: "t",
+                partition: PARTITION,
+                local_start_offset: self.end,
+                now_us: self.now_us,
+            });
+            self.download();
+            if !matches!(result, Err(Miss::Pending)) {
+                return result;
+            }
+            self.now_us += 50_000;
+            self.cache.on_tick(self.now_us);
+        }
+        panic!("the read makes no progress");
+    }
+
+    fn download(&mut self) {
+        while let Some(StoreRequest::Get { key, range, .. }) = self.cache.start_download(1, self.now_us) {
+            let object = &self.objects[&key];
+            let range = range.unwrap_or(0..object.len() as u64);
+            let bytes = object.get(range.start as usize..range.end as usize).map(Bytes::copy_from_slice);
+            if key.ends_with(".log") {
+                self.downloaded += bytes.as_ref().map_or(0, Bytes::len);
+            }
+            self.cache.on_downloaded(1, bytes.ok_or(StoreError::NotFound), self.now_us);
+        }
+        self.cache.drop_read_ahead();
+    }
+
+    /// The offsets that a consumer gets from `from` on.
+    fn consume(&mut self, mut from: Offset, bytes_max: u64) -> Result<Vec<i64>, Miss> {
+        let end = self.end;
+        let mut offsets = Vec::new();
+        while let Some(read) = self.run(|reader| reader.read(from..end, bytes_max, true))? {
+            let batches: Vec<_> = Batches::new(&read.bytes).map(Result::unwrap).collect();
+            assert!(batches.len() == 1 || !batches.is_empty() && read.bytes.len() as u64 <= bytes_max);
+            offsets.extend(
+                batches.iter().flat_map(|batch| batch.base_offset().max(from).0..batch.next_offset().0),
+            );
+            from = read.end_offset;
+        }
+        Ok(offsets)
+    }
+}
+
+#[test]
+fn reads_and_searches_find_every_record_with_any_cache() {
+    for seed in 0..200 {
+        let random = &mut Random::new(seed);
+        let capacity = 1024 << random.below(8);
+        let mut case = Case::new(random, capacity);
+        for _ in 0..5 {
+            let from = random.below(case.end.0 as u64) as i64;
+            let expected: Vec<i64> = case.offsets.iter().copied().filter(|offset| *offset >= from).collect();
+            let mut search = TimeSearch { timestamp: from, from: Offset::ZERO };
+            let found = case.run(|reader| reader.search(&mut search, 1 << 20)).unwrap();
+            assert_eq!(found.map(|found| found.offset.0), expected.first().copied(), "seed {seed}");
+            assert_eq!(case.consume(Offset(from), random.below(2000)), Ok(expected), "seed {seed}");
+        }
+    }
+}
+
+/// KAFKA-19763: remote reads leaked memory.
+#[test]
+fn a_sequential_reader_downloads_each_byte_once_within_the_capacity() {
+    for seed in 0..100 {
+        let mut case = Case::new(&mut Random::new(seed), 16_384);
+        case.consume(Offset::ZERO, 500).unwrap();
+        let size: u32 = case.remote.segments().iter().map(|segment| segment.size).sum();
+        assert_eq!(case.downloaded, size as usize, "seed {seed}");
+        assert!(case.cache.memory_size() <= 16_384, "seed {seed}");
+        case.cache.on_tick(case.now_us + 60_000_000);
+        assert_eq!((case.cache.memory_size(), case.cache.next_deadline()), (0, None));
+    }
+}
+
+#[test]
+fn fuzz_damaged_objects() {
+    for seed in 0..testkit::fuzz::rounds(500) {
+        let random = &mut Random::new(seed);
+        let mut case = Case::new(random, 8192);
+        let chosen = random.below(case.objects.len() as u64) as usize;
+        let object = case.objects.values_mut().nth(chosen).unwrap();
+        let mut bytes = object.to_vec();
+        for _ in 0..bytes.len().min(1 + random.below(8) as usize) {
+            let at = random.below(bytes.len() as u64) as usize;
+            bytes[at] = random.below(256) as u8;
+        }
+        *object = bytes.into();
+        if let Ok(offsets) = case.consume(Offset::ZERO, 1000) {
+            assert!(offsets.is_sorted_by(|one, next| one < next), "seed {seed}");
+        }
+        let end = case.end;
+        let mut search = TimeSearch { timestamp: random.below(end.0 as u64) as i64, from: Offset::ZERO };
+        if let Ok(Some(found)) = case.run(|reader| reader.search(&mut search, 1 << 20)) {
+            assert!(found.timestamp >= search.timestamp, "seed {seed}");
+        }
+    }
+}
