@@ -34,6 +34,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("streams-dsl", &["--test", "dsl", "fuzz::"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),
+    ("tiering", &["--lib", "fuzz"]),
     ("broker", &["--test", "integration", "fuzz::"]),
     ("quorum", &["--test", "integration", "fuzz::"]),
     ("server", &["--test", "fuzz"]),

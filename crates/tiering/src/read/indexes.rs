@@ -10,9 +10,9 @@ const TIME_ENTRIES_MAX: usize = 1024;
 /// Divides a segment into blocks. Each begins at an entry of the offset index, so it consists of whole batches.
 #[derive(Clone, Debug)]
 pub(super) struct BlockTable {
-    /// The position of each block, and an offset from which on no batch of an earlier block is needed.
+    /// The position of each block, and an offset from which on no batch of an earlier block is needed. The last entry
+    /// is the end of the segment.
     starts: Vec<(u32, Offset)>,
-    size: u32,
 }
 
 impl BlockTable {
@@ -28,7 +28,8 @@ impl BlockTable {
                 starts.push((position, offset));
             }
         }
-        BlockTable { starts, size }
+        starts.push((size, Offset(i64::MAX)));
+        BlockTable { starts }
     }
 
     /// The block in which the search for an offset begins.
@@ -37,8 +38,7 @@ impl BlockTable {
     }
 
     pub fn range(&self, block: usize) -> Option<Range<u64>> {
-        let end = self.starts.get(block + 1).map_or(self.size, |next| next.0);
-        Some(self.starts.get(block)?.0.into()..end.into())
+        Some(self.starts.get(block)?.0.into()..self.starts.get(block + 1)?.0.into())
     }
 
     /// Notes where a block ends. The index has the last offset of a batch, so without this a reader that continues with

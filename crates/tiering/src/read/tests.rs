@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use platform::Random;
 use records::{BatchBuilder, BatchOptions, Batches};
+use testkit::fuzzing::{each_seed, mutate};
 use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, Uuid};
 
 use super::{Cache, Miss, Reader, TimeSearch};
@@ -174,24 +175,17 @@ fn a_sequential_reader_downloads_each_byte_once_within_the_capacity() {
 
 #[test]
 fn fuzz_damaged_objects() {
-    for seed in 0..testkit::fuzz::rounds(500) {
-        let random = &mut Random::new(seed);
+    each_seed(500, |random| {
         let mut case = Case::new(random, 8192);
         let chosen = random.below(case.objects.len() as u64) as usize;
         let object = case.objects.values_mut().nth(chosen).unwrap();
-        let mut bytes = object.to_vec();
-        for _ in 0..bytes.len().min(1 + random.below(8) as usize) {
-            let at = random.below(bytes.len() as u64) as usize;
-            bytes[at] = random.below(256) as u8;
-        }
-        *object = bytes.into();
+        *object = mutate(object, random).into();
         if let Ok(offsets) = case.consume(Offset::ZERO, 1000) {
-            assert!(offsets.is_sorted_by(|one, next| one < next), "seed {seed}");
+            assert!(offsets.is_sorted_by(|one, next| one < next));
         }
-        let end = case.end;
-        let mut search = TimeSearch { timestamp: random.below(end.0 as u64) as i64, from: Offset::ZERO };
+        let mut search = TimeSearch { timestamp: random.below(case.end.0 as u64) as i64, from: Offset::ZERO };
         if let Ok(Some(found)) = case.run(|reader| reader.search(&mut search, 1 << 20)) {
-            assert!(found.timestamp >= search.timestamp, "seed {seed}");
+            assert!(found.timestamp >= search.timestamp);
         }
-    }
+    });
 }

@@ -60,19 +60,19 @@ fn aborted_transactions_are_listed_wherever_their_markers_are() {
         let mut test = Tiered::new(&[1], &[]);
         test.produce_as(producer(7, 0, true));
         test.produce_as(producer(8, 0, true));
-        test.produce(20);
+        test.produce(40);
         assert_eq!(test.cluster.bucket.segment_count(), 0, "an open transaction is not uploaded");
         test.end_transaction(8, true);
         test.end_transaction(7, false);
         test.produce(records_after_marker);
         test.cluster.pass(ROUND_MS);
-        assert!(test.offset(EARLIEST_LOCAL) >= 20);
+        assert!(test.offset(EARLIEST_LOCAL) >= 40);
         let aborted = test.fetch(0, 1, true).aborted_transactions.unwrap();
         assert_eq!(
             aborted.iter().map(|one| (one.producer_id, one.first_offset)).collect::<Vec<_>>(),
             [(7, 0)]
         );
-        assert!(!test.cluster.bucket.reads.iter().any(|key| key.contains("0000016-")), "it has no abort");
+        assert!(!test.cluster.bucket.reads.iter().any(|key| key.contains("0000036-")), "it has no abort");
     }
 }
 
