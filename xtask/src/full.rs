@@ -26,6 +26,7 @@ pub const STEPS: &[&str] = &[
     "interop mirror",
     "interop acl",
     "interop tls",
+    "interop object-stores",
     "interop testing",
     "interop recipes",
     "interop dsl",

@@ -15,6 +15,7 @@ mod library;
 mod metadata;
 mod mirror;
 mod monitoring;
+mod object_stores;
 mod oidc;
 mod pages;
 mod quorum;
@@ -72,6 +73,8 @@ enum Command {
     Mirror,
     /// Check the alert rules, the dashboard and docs/operations/monitoring.md with Prometheus and three nodes
     Monitoring,
+    /// Test the client of object stores with MinIO, SeaweedFS, Azurite and fake-gcs-server: docs/operations/object-stores.md
+    ObjectStores,
     /// Test single sign-on and OAUTHBEARER against a real Keycloak: docs/security/single-sign-on.md
     Oidc,
     /// Check the console's pages, and drive them with Chromium against three nodes: docs/internals/testing-clients-and-services.md
@@ -112,6 +115,7 @@ impl Interop {
             Command::Metadata(command) => command.run(),
             Command::Mirror => mirror::run(),
             Command::Monitoring => monitoring::run(),
+            Command::ObjectStores => object_stores::run(),
             Command::Oidc => oidc::run(),
             Command::Pages(command) => command.run(),
             Command::Quorum(command) => command.run(),

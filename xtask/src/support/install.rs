@@ -291,27 +291,64 @@ pub fn mdbook() -> Result<PathBuf> {
     Ok(program)
 }
 
-/// Returns the path of MinIO. `compat/connectors` uses the same directory, lock and stamp, so it is installed once.
-pub fn minio() -> Result<PathBuf> {
-    const VERSION: &str = "2025.01.20.14.49.07";
+/// Returns the directory of a server, which `install` fills once. `compat/connectors` uses the same directories, locks
+/// and stamps.
+fn system(name: &str, install: impl FnOnce(&Path) -> Result<String>) -> Result<PathBuf> {
     let systems = cache()?.join("systems");
-    let name = format!("minio-server-{VERSION}");
-    let directory = systems.join(&name);
+    let directory = systems.join(name);
     let stamp = systems.join(format!("{name}.installed"));
     fs::create_dir_all(&systems)?;
     let lock = File::create(systems.join(format!("{name}.lock")))?;
     lock.lock()?;
     if !stamp.exists() {
-        println!("==> installing MinIO");
+        println!("==> installing {name}");
         if directory.exists() {
             fs::remove_dir_all(&directory)?;
         }
-        let create = ["create", "-y", "-c", "conda-forge", &format!("minio-server={VERSION}"), "-p"];
-        quietly(package_manager("micromamba").args(create).arg(&directory))
-            .context("MinIO comes from conda-forge, which needs `micromamba` on the PATH")?;
+        install(&directory)?;
         fs::write(stamp, "")?;
     }
-    Ok(directory.join("bin/minio"))
+    Ok(directory)
+}
+
+fn conda_system(package: &str, version: &str) -> Result<PathBuf> {
+    system(&format!("{package}-{version}"), |directory| {
+        let create = ["create", "-y", "-c", "conda-forge", &format!("{package}={version}"), "-p"];
+        quietly(package_manager("micromamba").args(create).arg(directory)).with_context(|| {
+            format!("{package} comes from conda-forge, which needs `micromamba` on the PATH")
+        })
+    })
+}
+
+/// Returns the path of MinIO.
+pub fn minio() -> Result<PathBuf> {
+    Ok(conda_system("minio-server", "2025.01.20.14.49.07")?.join("bin/minio"))
+}
+
+/// Returns the path of SeaweedFS.
+pub fn seaweedfs() -> Result<PathBuf> {
+    Ok(conda_system("seaweedfs", "4.18")?.join("bin/weed"))
+}
+
+/// Returns the script of the emulator of Azure Blob Storage, for Node.
+pub fn azurite() -> Result<PathBuf> {
+    const VERSION: &str = "3.35.0";
+    let directory = system(&format!("azurite-{VERSION}"), |directory| {
+        let install =
+            ["install", "--ignore-scripts", "--no-audit", "--no-fund", &format!("azurite@{VERSION}")];
+        quietly(package_manager("npm").args(install).arg("--prefix").arg(directory))
+    })?;
+    Ok(directory.join("node_modules/azurite/dist/src/blob/main.js"))
+}
+
+/// Returns the path of an emulator of Google Cloud Storage.
+pub fn fake_gcs_server() -> Result<PathBuf> {
+    const VERSION: &str = "1.56.1";
+    let directory = system(&format!("fake-gcs-server-{VERSION}"), |directory| {
+        let module = format!("github.com/fsouza/fake-gcs-server@v{VERSION}");
+        quietly(package_manager("go").args(["install", &module]).env("GOBIN", directory))
+    })?;
+    Ok(directory.join("fake-gcs-server"))
 }
 
 /// Returns the path of Mermaid's bundle for browsers. It includes its dependencies, so npm need not install those.

@@ -7,6 +7,7 @@ mod upload;
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::StreamExt;
@@ -15,10 +16,12 @@ use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
 
-use crate::location::Bucket;
+use crate::location::{Bucket, Provider};
 use crate::store::Tag;
 use crate::{Error, Location, Object, Result};
 pub use transport::with_failure_record;
+
+const COPY_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 trait Client: ObjectStore + MultipartStore {}
 
@@ -67,7 +70,16 @@ impl Cloud {
     }
 
     pub async fn copy(&self, from: &Path, to: &Path) -> Result<()> {
-        self.client.copy(from, to).await.map_err(|error| self.explain("copy", from, &error))
+        let failed = |error| self.explain("copy", from, &error);
+        self.client.copy(from, to).await.map_err(failed)?;
+        // Azure may respond before it has copied. Until then the target is empty.
+        if matches!(self.bucket.provider, Provider::Azure { .. }) {
+            let size = self.client.head(from).await.map_err(failed)?.size;
+            while self.client.head(to).await.map_err(failed)?.size != size {
+                tokio::time::sleep(COPY_POLL_INTERVAL).await;
+            }
+        }
+        Ok(())
     }
 
     pub async fn delete(&self, paths: Vec<Path>) -> Result<()> {

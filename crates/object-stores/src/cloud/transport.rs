@@ -48,8 +48,14 @@ pub fn last_failure() -> Option<Failure> {
 
 #[derive(Clone)]
 pub struct Transport {
-    https: Option<Arc<Pool>>,
-    http: Arc<Pool>,
+    usual: Arc<Pools>,
+    /// For requests that make the store copy data. It can be silent for long, and a retry would start again.
+    copying: Arc<Pools>,
+}
+
+struct Pools {
+    https: Option<Pool>,
+    http: Pool,
 }
 
 impl Transport {
@@ -69,21 +75,24 @@ impl Transport {
                 return Err(Error::Refused(format!("cannot set up TLS for {location}: {text}")));
             }
         };
-        let options = PoolOptions {
-            proxy: bucket.proxy.clone(),
-            idle_connections_max: 64,
-            // S3 closes a connection after 20 seconds.
-            idle_timeout: Duration::from_secs(15),
-            connect_timeout: Duration::from_secs(5),
-            stall_timeout: Duration::from_secs(20),
+        let pools = |stall_timeout| {
+            let options = PoolOptions {
+                proxy: bucket.proxy.clone(),
+                idle_connections_max: 64,
+                // S3 closes a connection after 20 seconds.
+                idle_timeout: Duration::from_secs(15),
+                connect_timeout: Duration::from_secs(5),
+                stall_timeout,
+            };
+            // Beside a store with TLS, plain HTTP goes only to the machine's metadata service, which no proxy can reach.
+            let plain =
+                PoolOptions { proxy: if has_tls { None } else { bucket.proxy.clone() }, ..options.clone() };
+            Arc::new(Pools {
+                https: tls.clone().map(|tls| Pool::with_options(Some(tls), RESPONSE_BYTES_MAX, options)),
+                http: Pool::with_options(None, RESPONSE_BYTES_MAX, plain),
+            })
         };
-        // Beside a store with TLS, plain HTTP goes only to the machine's metadata service, which no proxy can reach.
-        let plain =
-            PoolOptions { proxy: if has_tls { None } else { bucket.proxy.clone() }, ..options.clone() };
-        Ok(Transport {
-            https: tls.map(|tls| Arc::new(Pool::with_options(Some(tls), RESPONSE_BYTES_MAX, options))),
-            http: Arc::new(Pool::with_options(None, RESPONSE_BYTES_MAX, plain)),
-        })
+        Ok(Transport { usual: pools(Duration::from_secs(20)), copying: pools(Duration::MAX) })
     }
 
     async fn send(
@@ -93,9 +102,13 @@ impl Transport {
     ) -> std::result::Result<Response<Bytes>, http_client::Error> {
         let invalid = || http_client::Error::InvalidUrl("the URL is invalid".to_owned());
         let authority = url.authority().ok_or_else(invalid)?;
+        let is_completion =
+            request.method() == Method::POST && url.query().is_some_and(|it| it.contains("uploadId="));
+        let is_copy = request.headers().keys().any(|name| name.as_str().ends_with("-copy-source"));
+        let pools = if is_completion || is_copy { &self.copying } else { &self.usual };
         let (pool, default_port) = match url.scheme_str() {
-            Some("https") => (self.https.as_ref().ok_or(http_client::Error::TlsRequired)?, 443),
-            _ => (&self.http, 80),
+            Some("https") => (pools.https.as_ref().ok_or(http_client::Error::TlsRequired)?, 443),
+            _ => (&pools.http, 80),
         };
         *request.uri_mut() = url.path_and_query().ok_or_else(invalid)?.clone().into();
         let has_body = matches!(*request.method(), Method::PUT | Method::POST);

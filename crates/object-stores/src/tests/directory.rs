@@ -16,7 +16,7 @@ fn directory() -> (TempDir, Store) {
 #[tokio::test]
 async fn it_keeps_the_contract_and_leaves_nothing_behind() {
     let (root, store) = directory();
-    check_contract(&store, 600_000).await;
+    check_contract(&store).await;
     store.check_conditional_writes(TIMEOUT).await.unwrap();
     assert_eq!(root.path().read_dir().unwrap().count(), 0);
 }

@@ -10,8 +10,10 @@ const COMPLETED: &str = "<CompleteMultipartUploadResult><ETag>e</ETag></Complete
 const ABORT: &str = "DELETE /b/k?uploadId=u ";
 const TWO_PARTS: usize = (8 << 20) + 100;
 
+type Respond = fn() -> Reply;
+
 /// Serves a multipart upload.
-fn multipart(part: fn() -> Reply, completion: fn() -> Reply) -> Mock {
+fn multipart(part: Respond, completion: Respond) -> Mock {
     Mock::start(move |requests| match &requests.last().unwrap().head {
         head if head.starts_with("POST /b/k?uploads") => ok(STARTED),
         head if head.starts_with("POST") => completion(),
@@ -37,7 +39,7 @@ async fn a_call_without_a_response_ends_at_its_deadline() {
 
 #[tokio::test]
 async fn a_passing_fault_is_retried() {
-    let faults: [fn() -> Reply; 3] = [
+    let faults: [Respond; 3] = [
         || error(503, "SlowDown"),
         || Reply::Cut(""),
         || Reply::Cut("HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nwh"),
@@ -50,7 +52,7 @@ async fn a_passing_fault_is_retried() {
 
 #[tokio::test]
 async fn a_refusal_names_the_remedy_and_no_secret() {
-    let rows: [(fn() -> Reply, &str); 8] = [
+    let rows: [(Respond, &str); 8] = [
         (|| error(404, "NoSuchBucket"), "Create the bucket, or correct url."),
         (|| error(403, "SignatureDoesNotMatch"), "Check access.key.id and secret.access.key."),
         (|| error(403, "AccessDenied"), "403 AccessDenied (Said by the mock). Allow these credentials"),
@@ -89,6 +91,19 @@ async fn a_shared_access_signature_stays_out_of_errors() {
     let text = format!("{store:?} {}", store.check(TIMEOUT).await.unwrap_err());
     assert!(mock.requests()[0].head.contains(SECRET));
     assert!(text.contains("azure.sas.token") && !text.contains(SECRET), "{text}");
+}
+
+#[tokio::test]
+async fn a_copy_at_azure_waits_until_the_target_is_whole() {
+    let mock = Mock::start(|requests| {
+        let size = if [2, 4].contains(&requests.len()) { 5 } else { 0 };
+        let headers = format!("Last-Modified: Mon, 01 Jan 2001 00:00:00 GMT\r\nContent-Length: {size}");
+        Reply::Cut(format!("HTTP/1.1 200 OK\r\nConnection: close\r\nETag: 1\r\n{headers}\r\n\r\n").leak())
+    });
+    let store =
+        open(&format!("url=az://c endpoint={} azure.account.name=a azure.account.key={SECRET}", mock.url));
+    store.copy("from", "to", TIMEOUT).await.unwrap();
+    assert_eq!(mock.requests().len(), 4);
 }
 
 #[tokio::test]
@@ -161,6 +176,22 @@ async fn a_store_that_ignores_a_condition_is_refused() {
             "{honoured}"
         );
     }
+}
+
+#[tokio::test]
+async fn google_gets_the_generation_as_the_condition() {
+    let mock = Mock::start(|requests| match requests.len() {
+        1 => Reply::Whole(200, "x-goog-generation: 7\r\n".to_owned(), Vec::new()),
+        _ => error(412, "PreconditionFailed"),
+    });
+    let login = r#"{"disable_oauth":true,"client_email":"","private_key":"","private_key_id":""}"#;
+    let store = open(&format!("url=gs://b endpoint={} gcs.credentials.json={login}", mock.url));
+    let version = store.put_if_absent("k", "a".into(), TIMEOUT).await.unwrap();
+    assert_eq!(store.put_if_unchanged("k", "b".into(), &version, TIMEOUT).await, Err(Error::Conflict));
+    assert_eq!(store.put_if_absent("k", "c".into(), TIMEOUT).await, Err(Error::Conflict));
+    let requests = mock.requests();
+    assert!(requests[0].head.contains("x-goog-if-generation-match: 0"));
+    assert!(requests[1].head.contains("x-goog-if-generation-match: 7"));
 }
 
 /// Runs itself in a child process, because a test cannot safely change its own environment. There, the mock is the
