@@ -105,8 +105,8 @@ impl World {
                 self.model.violation(format!("{name} has no log on the disk after {death:?}"));
                 continue;
             };
-            let mut all = Vec::new();
-            let first = segments.first().map_or(0, |segment| segment.base);
+            let local_start = segments.first().map_or(0, |segment| segment.base);
+            let (first, mut all) = self.remote_prefix(machine, &id).unwrap_or((local_start, Vec::new()));
             if death == Death::PowerLoss {
                 self.model.starts_after_power_loss.insert(id, first);
             }

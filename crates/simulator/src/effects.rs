@@ -47,7 +47,8 @@ impl World {
             Effect::WriteFile { token, directory, path, content } => {
                 self.schedule_disk_job(machine, actor, Job::Write { token, directory, path, content });
             }
-            Effect::Uncache(_) | Effect::WriteBack(_) | Effect::Store(_) => {}
+            Effect::Uncache(_) | Effect::WriteBack(_) => {}
+            Effect::Store(call) => self.call_store(machine, actor, call),
             Effect::Plan(mut planning) => {
                 planning.run();
                 // The cluster may change while a plan is made.

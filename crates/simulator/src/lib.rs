@@ -48,9 +48,11 @@ mod scheduler;
 mod schema_registry;
 mod sick_nodes;
 mod targeted_faults;
+mod tiered;
 mod trace;
 mod truncations;
 mod watcher;
 mod world;
 
 pub use run::{Options, Report, run};
+pub use tiered::setup::is_tiered;

@@ -38,6 +38,9 @@ struct Arguments {
     /// Run an application of Streams for Rust, in place of the other groups and transactions
     #[arg(long)]
     streams: bool,
+    /// Skip the seeds without tiered storage
+    #[arg(long)]
+    tiered: bool,
     /// Number of seeds to run at the same time [default: number of cores]
     #[arg(long)]
     workers: Option<usize>,
@@ -63,6 +66,10 @@ struct Arguments {
 impl Arguments {
     fn workers(&self) -> usize {
         self.workers.unwrap_or_else(parallel::cores)
+    }
+
+    fn selects(&self, seed: u64) -> bool {
+        !self.tiered || simulator::is_tiered(seed)
     }
 
     fn options(&self, seed: u64) -> Options {
@@ -149,9 +156,11 @@ impl Seeds<'_> {
         let arguments = self.arguments;
         let limit = arguments.seconds.map(Duration::from_secs);
         let end = if limit.is_some() { u64::MAX } else { arguments.first + arguments.seeds.unwrap_or(100) };
-        let one = |seed| run(arguments.options(seed));
+        let one = |seed| arguments.selects(seed).then(|| run(arguments.options(seed)));
         parallel::in_order(arguments.workers(), (arguments.first, end), one, |seed, report| {
-            self.add_report(seed, report);
+            if let Some(report) = report {
+                self.add_report(seed, report);
+            }
             let in_time = limit.is_none_or(|limit| self.start.elapsed() < limit);
             in_time && (self.failed.is_empty() || arguments.keep_going)
         });

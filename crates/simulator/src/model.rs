@@ -50,6 +50,7 @@ use crate::invariants::survival::Survival;
 use crate::invariants::votes::Votes;
 use crate::late_markers::LateMarkers;
 use crate::replicas::PartitionState;
+use crate::tiered::topics::Tiered;
 use crate::world::MachineIndex;
 
 /// The settings of a topic that determine which guarantees apply to its records.
@@ -168,6 +169,7 @@ pub struct Model {
     pub balancing: Balancing,
     pub queues: Queues,
     pub quotas: Quotas,
+    pub tiered: Tiered,
     pub registrations: Registrations,
     /// The broker that is added during the run, if there is one.
     pub added_broker: Option<AddedBroker>,

@@ -62,6 +62,8 @@ pub struct Cluster {
     pub has_schema_registry: bool,
     pub has_periodic_elections: bool,
     pub balancer: Option<crate::balancing::Setup>,
+    /// Empty in a run without tiered storage.
+    pub tiering_properties: Vec<(&'static str, String)>,
     pub settings: Settings,
 }
 
@@ -429,6 +431,7 @@ fn properties(index: MachineIndex, paths: &[PathBuf], cluster: &Cluster) -> BTre
         cluster.has_schema_registry.then(|| ("confluent.schema.registry.url", "http://registry".into())),
     );
     given.extend(crate::clients::queues::broker_properties().filter(|_| cluster.has_queue));
+    given.extend(cluster.tiering_properties.clone());
     if cluster.has_periodic_elections {
         given.extend(crate::invariants::periodic_elections::controller_properties());
     }

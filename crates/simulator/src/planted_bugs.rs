@@ -61,7 +61,7 @@ pub fn find(arguments: &Arguments) -> ExitCode {
     for &bug in &wanted {
         let seeds = (arguments.first, arguments.first + count);
         let found_by = |seed| {
-            if !candidates.can_find(seed, bug) {
+            if !arguments.selects(seed) || !candidates.can_find(seed, bug) {
                 return None;
             }
             plant(Some(bug));

@@ -56,7 +56,8 @@ impl World {
         if may_be_damaged || self.model.may_have_gap.contains(id) {
             return;
         }
-        let Some((log, files)) = self.log_with_files(machine, id) else { return };
+        let Some((log, mut files)) = self.log_with_files(machine, id) else { return };
+        files.splice(..0, self.remote_prefix(machine, id));
         let found = producer_state::check(log, &files, self.time(machine).wall_ms);
         let found =
             found.map_err(|text| format!("{} of node {machine} {when}: {text}", log.directory().display()));

@@ -157,6 +157,7 @@ mod tests {
             high_watermark: Offset::ZERO,
             log_start_offset: Offset::ZERO,
             log_end_offset: Offset(end),
+            first_segment_base: Offset(0),
             active_segment_base: Offset::ZERO,
             directory: Default::default(),
             truncation_count: 0,

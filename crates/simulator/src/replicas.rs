@@ -72,7 +72,7 @@ pub fn partitions(image: &MetadataImage) -> BTreeMap<TopicIdPartition, Partition
 
 /// The log of one replica, as read from its files.
 struct ReplicaLog {
-    /// Base offset of the first segment.
+    /// Base offset of the first segment, or of the first remote batch.
     first: i64,
     seen: Seen,
 }
@@ -252,12 +252,12 @@ impl World {
             return None;
         };
         let files = self.files(machine).clone();
-        let all: Vec<u8> =
-            segments.iter().flat_map(|segment| files.read(&segment.path).unwrap_or_default()).collect();
+        let local_start = segments.first().map_or(0, |segment| segment.base);
+        let (first, mut all) = self.remote_prefix(machine, id).unwrap_or((local_start, Vec::new()));
+        all.extend(segments.iter().flat_map(|segment| files.read(&segment.path).unwrap_or_default()));
         let source = format!("{name} on machine {machine}");
         let mut seen = contents::check(&mut self.model, *id, &Bytes::from(all), &source)?;
         producers::check_order(&mut self.model, *id, &seen.batches);
-        let first = segments.first().map_or(0, |segment| segment.base);
         if let Some((base, _)) = seen.batches.first().filter(|_| self.model.may_have_gap.contains(id)) {
             seen.gaps.push(first..*base);
         }

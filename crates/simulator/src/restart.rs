@@ -38,6 +38,7 @@ impl World {
         self.log_line(|| format!("node {machine} goes down: {death:?}"));
         self.trace.add(death as u64);
         self.deliver_last_answers(machine);
+        self.check_tiered_node(machine);
         if death == Death::PowerLoss {
             self.update_durable_ends(machine);
         }

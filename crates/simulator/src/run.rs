@@ -21,6 +21,7 @@ use crate::invariants::liveness::Progress;
 use crate::network::Barrier;
 use crate::node::{Cluster, Machine, VOTERS_MAX};
 use crate::power_cuts::PowerCuts;
+use crate::tiered;
 use crate::world::{Client, MachineIndex, SECOND, World, WorldEvent};
 
 /// The time from the end of the faults to the end of a single-node run. Producers send new records only during the
@@ -90,6 +91,7 @@ pub fn run(options: Options) -> Report {
     settings.early_fencing_timeout_ms = crate::sick_nodes::timeout_ms(options.seed);
     settings.authorizer = crate::clients::acls::authorizer(options.seed);
     settings.replica_selector_rack_aware = crate::clients::rack_consumer::is_used(options.seed, nodes);
+    settings.remote_key_prefix = crate::is_tiered(options.seed).then(|| tiered::setup::KEY_PREFIX.into());
     if !options.runs_streams {
         crate::clients::copying::configure(&mut settings, options.seed);
     }
@@ -117,6 +119,7 @@ pub fn run(options: Options) -> Report {
         has_schema_registry: crate::schema_registry::exists(options.seed),
         has_periodic_elections: crate::invariants::periodic_elections::is_used(options.seed, nodes),
         balancer: crate::balancing::Setup::of(options.seed, nodes, adds_broker),
+        tiering_properties: tiered::setup::broker_properties(options.seed, nodes),
         settings,
     });
     let machine = |(index, disk): (usize, u64)| {
@@ -189,6 +192,7 @@ pub fn run(options: Options) -> Report {
     crate::clients::fence_requester::add_client(&mut world, options.seed);
     crate::clients::cluster_drills::add_clients(&mut world, options.seed);
     crate::clients::balancer_operator::add_client(&mut world, options.seed, cluster.balancer);
+    tiered::setup::start(&mut world, options.seed, faults_end);
     world.run();
     Report {
         events: world.events,

@@ -6,6 +6,7 @@ use actor::message::Message;
 use actor::schemas::{SchemaAnswer, SchemaQuestion};
 use platform::memory::MemoryFileSystem;
 use platform::{Random, Time};
+use tiering::store::{StoreCall, StoreReply};
 
 use crate::clients::Program;
 use crate::clock::EPOCH_MS;
@@ -22,6 +23,7 @@ use crate::power_cuts::PowerCuts;
 use crate::replica_changes::ReplicaChanges;
 use crate::rolling_restart::RollingRestart;
 use crate::scheduler::Scheduler;
+use crate::tiered::bucket::{Bucket, Execution};
 use crate::trace::Trace;
 
 pub const SECOND: u64 = 1_000_000;
@@ -65,6 +67,8 @@ pub enum WorldEvent {
         actor: usize,
         what: NodeEvent,
     },
+    /// The bucket executes a call.
+    Bucket(Box<Execution>),
     Fault(MachineIndex, Fault),
     FaultEnds(MachineIndex, Fault),
     FallSick(Option<MachineIndex>, crate::invariants::sick_nodes::Sickness),
@@ -122,6 +126,9 @@ pub enum NodeEvent {
     Planned(Box<metadata::controller::Planning>),
     /// The schema registry answers.
     SchemaChecked(Box<(SchemaQuestion, SchemaAnswer)>),
+    /// The node sends a call to the bucket.
+    Store(Box<StoreCall>),
+    Stored(Box<StoreReply>),
     Dialed(ConnectionId),
     DialFailed(ConnectionId),
     DiskDone {
@@ -170,6 +177,7 @@ pub struct World {
     pub machines: Vec<Machine>,
     pub scheduler: Scheduler<WorldEvent>,
     pub network: Network,
+    pub bucket: Bucket,
     pub clients: Vec<Client>,
     pub model: Model,
     pub coverage: Coverage,
@@ -200,6 +208,7 @@ impl World {
             machines,
             scheduler: Scheduler::new(random.fork()),
             network: Network::default(),
+            bucket: Bucket::default(),
             clients: Vec::new(),
             model: Model::default(),
             coverage: Coverage::default(),
@@ -327,6 +336,7 @@ impl World {
                     self.handle_node_event(machine, actor, what);
                 }
             }
+            WorldEvent::Bucket(execution) => self.execute_in_bucket(*execution),
             WorldEvent::Fault(machine, fault) => self.begin_fault(machine, fault),
             WorldEvent::FaultEnds(machine, fault) => self.end_fault(machine, fault),
             WorldEvent::FallSick(machine, sickness) => self.fall_sick(machine, sickness),
@@ -347,6 +357,7 @@ impl World {
             WorldEvent::RollingRestart => self.begin_rolling_restart(true),
             WorldEvent::CheckRollingRestart => self.check_rolling_restart(),
             WorldEvent::ProducingEnds => self.model.producing_ended = true,
+            WorldEvent::End if !self.has_tiering_caught_up() => self.schedule(SECOND / 2, WorldEvent::End),
             WorldEvent::End => self.finish(),
         }
     }
@@ -363,6 +374,9 @@ impl World {
                     });
                     if self.model.queues.is_used && self.model.images.is_newest(offset) {
                         self.model.queues.update_topics(image, self.model.is_lossless);
+                    }
+                    if self.model.tiered.is_used && self.model.images.is_newest(offset) {
+                        self.model.tiered.update_topics(image);
                     }
                     if self.model.is_cluster && self.model.images.is_newest(offset) {
                         if let Some((_, before)) = self.model.newest_image.replace((offset, image.clone())) {
@@ -400,6 +414,8 @@ impl World {
             NodeEvent::Planned(planning) => self.step(machine, actor, Event::Planned(planning)),
             NodeEvent::Clean(cleaning, bytes) => self.run_cleaning(machine, actor, cleaning, bytes),
             NodeEvent::SchemaChecked(checked) => self.step(machine, actor, Event::SchemaChecked(checked)),
+            NodeEvent::Store(call) => self.send_to_bucket(machine, actor, *call),
+            NodeEvent::Stored(reply) => self.step(machine, actor, Event::Stored(reply)),
             NodeEvent::Dialed(connection) => self.step(machine, actor, Event::Dialed { connection }),
             NodeEvent::DialFailed(connection) => {
                 let reason = "connection refused".to_owned();
@@ -486,6 +502,7 @@ impl World {
             if self.replica_changes.changed().next().is_some() {
                 self.check_replicas(machine);
                 self.check_logs(machine);
+                self.check_tiered_turn(machine);
                 self.check_replaced_logs(machine);
                 self.check_truncations(machine);
                 self.watch_logs(machine);

@@ -37,6 +37,9 @@ pub struct Sim {
     /// Run an application of Streams for Rust, in place of the other groups and transactions
     #[arg(long)]
     streams: bool,
+    /// Skip the seeds without tiered storage
+    #[arg(long)]
+    tiered: bool,
     /// Continue after a seed fails, and list all failed seeds at the end
     #[arg(long)]
     keep_going: bool,
@@ -85,6 +88,7 @@ impl Sim {
         arguments.extend(self.plant.map(|name| format!("--plant={name}")));
         for (name, is_given) in [
             ("--streams", self.streams),
+            ("--tiered", self.tiered),
             ("--log", self.log),
             ("--keep-going", self.keep_going),
             ("--planted", self.planted),

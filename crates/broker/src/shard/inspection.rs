@@ -21,6 +21,7 @@ pub struct ReplicaStatus<'a> {
     pub high_watermark: Offset,
     pub log_start_offset: Offset,
     pub log_end_offset: Offset,
+    pub first_segment_base: Offset,
     pub active_segment_base: Offset,
     /// The log directory that holds the log. It changes at the end of a move.
     pub directory: DirectoryIndex,
@@ -101,6 +102,7 @@ impl Partition {
             high_watermark: self.replica.high_watermark(),
             log_start_offset: self.log.log_start_offset(),
             log_end_offset: self.log.log_end_offset(),
+            first_segment_base: self.log.stored.first_segment_base(),
             active_segment_base: self.log.stored.active_segment_base(),
             directory: self.directory,
             truncation_count: self.log.stored.truncation_count(),

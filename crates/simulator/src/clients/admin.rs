@@ -77,7 +77,7 @@ impl Admin {
         let lasts = number < LASTING_TOPICS || lacks_lasting_topics(api.model);
         let mut settings = TopicSettings {
             flushed: api.random.one_in(3),
-            deletes_old_records: !lasts && api.random.one_in(3),
+            deletes_old_records: !lasts && api.random.one_in(if api.model.tiered.is_used { 2 } else { 3 }),
             append_time: api.random.one_in(8),
             recompressed: api.random.one_in(8),
             min_in_sync: if api.model.is_cluster { 1 + number % 2 } else { 1 },
@@ -114,6 +114,9 @@ impl Admin {
         }
         if api.random.one_in(4) {
             configs.push(("index.interval.bytes", "300".into()));
+        }
+        if api.model.tiered.is_used {
+            crate::tiered::setup::configure_topic(&mut configs, &settings, api.random);
         }
         let config = |(name, value)| CreatableTopicConfig {
             name: Str::from_static(name),
@@ -186,6 +189,7 @@ impl Admin {
 
     fn alter(&mut self, api: &mut ClientContext<'_>, number: usize) {
         let (name, value) = match api.random.below(3) {
+            0 if api.model.tiered.is_used => ("internal.segment.bytes", 1500 + api.random.below(8000)),
             0 => ("internal.segment.bytes", 1500 + api.random.below(60_000)),
             1 => ("segment.ms", 500 + api.random.below(10_000)),
             _ => ("index.interval.bytes", 200 + api.random.below(5000)),
@@ -229,6 +233,7 @@ impl Admin {
         // records that were sent.
         let end = if log.visible_end > 0 { log.visible_end } else { log.end_bound / 2 };
         let offset = if api.random.one_in(4) { -1 } else { api.random.below(end.max(0) as u64 + 1) as i64 };
+        api.model.tiered.expire(partition, if offset < 0 { i64::MAX } else { offset });
         let partitions = vec![DeleteRecordsPartition { partition_index, offset }];
         let version = api.version(ApiKey::DeleteRecords, 0, 2);
         let topics = vec![DeleteRecordsTopic { name, partitions }];

@@ -21,6 +21,7 @@ mod fetch_sessions;
 mod fetcher;
 pub mod group_drills;
 mod group_monitor;
+mod history_reader;
 pub mod invalid_requests;
 mod keyed_consumer;
 mod keyed_operator;
@@ -44,6 +45,7 @@ mod schema_producer;
 pub mod stale_broker;
 mod standalone_consumer;
 pub mod stray_batches;
+mod tiering_operator;
 pub mod token_holder;
 
 use crate::commands::{ClientContext, Reply};
@@ -55,6 +57,7 @@ pub use broker_operator::BrokerOperator;
 pub use fetch_sessions::FetchSessionClient;
 pub use fetcher::Fetcher;
 pub use group_monitor::GroupMonitor;
+pub use history_reader::HistoryReader;
 pub use keyed_consumer::KeyedConsumer;
 pub use keyed_operator::KeyedOperator;
 pub use keyed_producer::KeyedProducer;
@@ -71,6 +74,7 @@ pub use reassigner::Reassigner;
 pub use schema_producer::SchemaProducer;
 pub use standalone_consumer::StandaloneConsumer;
 pub use stray_batches::StrayBatchClient;
+pub use tiering_operator::TieringOperator;
 
 /// The listener for clients.
 pub const CLIENTS: u16 = 0;

@@ -43,6 +43,8 @@ pub mod queues;
 pub mod quotas;
 pub mod reassignments;
 pub mod recoveries;
+pub mod remote_retention;
+pub mod remote_segments;
 pub mod replica_progress;
 pub mod replies;
 pub mod request_memory;

@@ -194,6 +194,7 @@ mod tests {
                 high_watermark: Offset(high_watermark),
                 log_start_offset: Offset(0),
                 log_end_offset: Offset(end),
+                first_segment_base: Offset(0),
                 active_segment_base: Offset(0),
                 directory: Default::default(),
                 truncation_count: 0,

@@ -34,8 +34,11 @@ pub fn check_produce(model: &mut Model, sent_at: u64, now: u64) {
     }
 }
 
-/// Checks how long a fetch with `min_bytes=1` took, if there were records at its offset.
+/// Checks how long a fetch with `min_bytes=1` took, if there were local records at its offset.
 pub fn check(model: &mut Model, partition: TopicIdPartition, offset: i64, sent_at: u64, now: u64) {
+    if model.tiered.may_be_remote(partition, offset) {
+        return;
+    }
     let Some(log) = model.logs.get(&partition) else { return };
     let Some((base, number)) = log.batches.range(offset..).next() else { return };
     let Some(acknowledged_at) = model.sent[*number as usize].acknowledged_at else { return };

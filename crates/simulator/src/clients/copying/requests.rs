@@ -280,7 +280,9 @@ impl OffsetQuestion {
 pub fn create_topics(api: &mut ClientContext<'_>, names: &[&str]) {
     let replicas = api.model.nodes.min(3);
     let mut topic = |name: &str, partitions: i64, may_be_uncleaned: bool| {
-        let policy = if may_be_uncleaned && api.random.one_in(2) { "delete" } else { "compact" };
+        let is_tiered = may_be_uncleaned && api.model.tiered.is_used;
+        let is_uncleaned = is_tiered || may_be_uncleaned && api.random.one_in(2);
+        let policy = if is_uncleaned { "delete" } else { "compact" };
         let mut configs = vec![
             ("cleanup.policy", policy),
             ("retention.ms", "-1"),
@@ -290,7 +292,11 @@ pub fn create_topics(api: &mut ClientContext<'_>, names: &[&str]) {
         configs
             .extend((name != OFFSETS_TOPIC && api.random.one_in(2)).then_some(("min.insync.replicas", "2")));
         configs.extend((!api.model.is_lossless).then_some(("flush.messages", "1")));
-        let config = |(name, value): (&str, &str)| CreatableTopicConfig {
+        let mut configs = Vec::from_iter(configs.into_iter().map(|(name, value)| (name, value.to_owned())));
+        if is_tiered {
+            crate::tiered::setup::tier(&mut configs, 1024 + api.random.below(2000), api.random);
+        }
+        let config = |(name, value): (&str, String)| CreatableTopicConfig {
             name: name.into(),
             value: Some(value.into()),
         };

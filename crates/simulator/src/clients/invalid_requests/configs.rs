@@ -105,6 +105,10 @@ fn values() -> Vec<Row> {
         config("min.compaction.lag.ms", SET, Some("9")),
         config("max.compaction.lag.ms", SET, Some("8")),
     ];
+    let tiered = vec![
+        config("remote.storage.enable", SET, Some("true")),
+        config("cleanup.policy", SET, Some("compact")),
+    ];
     // Each value is within its own bounds in the runs with a queue. In the others the session is too short.
     let times = vec![
         config("share.session.timeout.ms", SET, Some("5000")),
@@ -119,7 +123,7 @@ fn values() -> Vec<Row> {
         ("unknown codec", InvalidConfig, set(OWN_TOPIC, "compression.type", "zip")),
         ("level of gzip", InvalidConfig, set(OWN_TOPIC, "compression.gzip.level", "0")),
         ("list of replicas", InvalidConfig, set(OWN_TOPIC, "leader.replication.throttled.replicas", "x")),
-        ("tiered storage", InvalidConfig, set(OWN_TOPIC, "remote.storage.enable", "true")),
+        ("tiered and compacted", InvalidConfig, alter_all(vec![with_companion(OWN_TOPIC, tiered)])),
         ("oversized value", InvalidConfig, set(OWN_TOPIC, "cleanup.policy", &oversized()).versions(1, 1)),
         ("lags in conflict", InvalidConfig, alter_all(vec![with_companion(OWN_TOPIC, lags)])),
         ("unknown key of a group", InvalidConfig, set(GROUP, "no.such", "1")),

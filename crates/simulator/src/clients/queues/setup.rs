@@ -42,7 +42,7 @@ pub fn configure_group(api: &mut ClientContext<'_>) {
 
 /// Creates the two internal topics, or the queue's own five.
 pub fn create_topics(api: &mut ClientContext<'_>, are_internal: bool) {
-    let mut topic = |name: &str, num_partitions: i32, own: (&str, &str)| {
+    let mut topic = |name: &str, num_partitions: i32, own: (&'static str, &str)| {
         let mut configs = vec![
             own,
             ("retention.ms", "-1"),
@@ -54,7 +54,11 @@ pub fn create_topics(api: &mut ClientContext<'_>, are_internal: bool) {
             configs.push(("max.message.bytes", &bytes_max));
         }
         configs.extend((!api.model.is_lossless).then_some(("flush.messages", "1")));
-        let config = |(name, value): (&str, &str)| CreatableTopicConfig {
+        let mut configs = Vec::from_iter(configs.into_iter().map(|(name, value)| (name, value.to_owned())));
+        if name == TOPIC && api.model.tiered.is_used {
+            crate::tiered::setup::tier(&mut configs, 1024 + api.random.below(2000), api.random);
+        }
+        let config = |(name, value): (&str, String)| CreatableTopicConfig {
             name: name.into(),
             value: Some(value.into()),
         };

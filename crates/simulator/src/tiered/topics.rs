@@ -1,0 +1,99 @@
+//! What the model knows of tiered storage: the configs of the tiered topics, and where their logs begin.
+
+use std::collections::BTreeMap;
+
+use metadata::image::{ConfigResource, MetadataImage};
+use types::{LeaderEpoch, Offset, TopicIdPartition, Uuid};
+
+use crate::invariants::remote_retention::Retention;
+use crate::invariants::remote_segments::RemoteSegments;
+use crate::world::MachineIndex;
+
+/// A topic that has or once had `remote.storage.enable=true`.
+#[derive(Clone, Debug, Default)]
+pub struct TieredTopic {
+    pub name: String,
+    pub partitions: i32,
+    pub exists: bool,
+    pub is_enabled: bool,
+    /// False with `remote.log.copy.disable`.
+    pub copies: bool,
+    pub was_disabled: bool,
+    pub retention: Retention,
+    pub local_retention: Retention,
+}
+
+#[derive(Default)]
+pub struct Tiered {
+    pub is_used: bool,
+    /// The id of `__remote_log_metadata`.
+    pub metadata_topic: Option<Uuid>,
+    pub topics: BTreeMap<Uuid, TieredTopic>,
+    pub segments: RemoteSegments,
+    /// The offset below which the records of each partition may be gone.
+    pub expired_ends: BTreeMap<TopicIdPartition, i64>,
+    /// The log start offset of each replica.
+    pub log_starts: BTreeMap<(TopicIdPartition, MachineIndex), i64>,
+    /// The base offset of each replica's first local segment.
+    pub local_starts: BTreeMap<(TopicIdPartition, MachineIndex), i64>,
+    /// The batches that `HistoryReader` has got in its last pass, for the partitions that it has finished.
+    pub last_reads: BTreeMap<TopicIdPartition, Vec<(Offset, LeaderEpoch)>>,
+    /// The latest time that any node has seen.
+    pub latest_wall_ms: i64,
+    /// Since when the end of the run waits for tiered storage.
+    pub awaited_since: Option<u64>,
+}
+
+impl Tiered {
+    pub fn update_topics(&mut self, image: &MetadataImage) {
+        self.metadata_topic = image.topics.id(tiering::METADATA_TOPIC);
+        for (id, topic) in &mut self.topics {
+            topic.exists = image.topics.by_id(*id).is_some();
+        }
+        for topic in image.topics.iter() {
+            let properties = image.properties(&ConfigResource::topic(&topic.name));
+            let is_set = |name: &str| properties.get(name).is_some_and(|value| value == "true");
+            let limit = |name: &str| properties.get(name)?.parse().ok().filter(|limit| *limit >= 0);
+            let is_enabled = is_set("remote.storage.enable");
+            let before = self.topics.get(&topic.id);
+            if !is_enabled && before.is_none() {
+                continue;
+            }
+            let tiered = TieredTopic {
+                name: topic.name.to_string(),
+                partitions: topic.partitions.len() as i32,
+                exists: true,
+                is_enabled,
+                copies: is_enabled && !is_set("remote.log.copy.disable"),
+                was_disabled: !is_enabled || before.is_some_and(|before| before.was_disabled),
+                retention: Retention { ms: limit("retention.ms"), bytes: limit("retention.bytes") },
+                local_retention: Retention {
+                    ms: limit("local.retention.ms"),
+                    bytes: limit("local.retention.bytes"),
+                },
+            };
+            self.topics.insert(topic.id, tiered);
+        }
+    }
+
+    pub fn partitions(&self) -> impl Iterator<Item = TopicIdPartition> {
+        self.topics.iter().filter(|(_, topic)| topic.exists).flat_map(|(&topic_id, topic)| {
+            (0..topic.partitions).map(move |partition| TopicIdPartition { topic_id, partition })
+        })
+    }
+
+    pub fn expired_end(&self, id: &TopicIdPartition) -> i64 {
+        self.expired_ends.get(id).copied().unwrap_or(0)
+    }
+
+    /// Allows the deletion of the records below `offset`.
+    pub fn expire(&mut self, id: TopicIdPartition, offset: i64) {
+        self.expired_ends.insert(id, offset.max(self.expired_end(&id)));
+    }
+
+    /// Whether some replica has the offset only in the bucket.
+    pub fn may_be_remote(&self, id: TopicIdPartition, offset: i64) -> bool {
+        let mut replicas = self.local_starts.range((id, 0)..=(id, MachineIndex::MAX));
+        replicas.any(|(_, local_start)| offset < *local_start)
+    }
+}
