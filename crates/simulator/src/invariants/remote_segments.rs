@@ -4,7 +4,7 @@
 //! - At COPY_SEGMENT_FINISHED all objects exist, and have the records that the metadata describes.
 //! - At DELETE_SEGMENT_FINISHED none exists, except one whose write has landed after its deletion.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use records::Batches;
 use tiering::layout::ParsedKey;
@@ -20,6 +20,7 @@ pub struct Known {
 #[derive(Default)]
 pub struct RemoteSegments {
     partitions: BTreeMap<TopicIdPartition, Vec<Known>>,
+    pub deleted_partitions: BTreeSet<TopicIdPartition>,
     /// The leader epoch of each batch that was replayed, by partition of the metadata topic and base offset.
     batches: BTreeMap<(i32, Offset), LeaderEpoch>,
     /// For each partition of the metadata topic and leader epoch, the high watermark up to which it was replayed.
@@ -87,7 +88,11 @@ impl RemoteSegments {
                 known.was_finished |= state == SegmentState::CopyFinished;
                 Some(known.segment.clone())
             }
-            _ => None,
+            Change::PartitionDeletion { .. } => {
+                self.deleted_partitions.insert(record.partition);
+                None
+            }
+            Change::Add(_) => None,
         }
     }
 }
@@ -103,7 +108,8 @@ pub fn check_contents(segment: &RemoteSegment, bytes: &[u8]) -> Result<(), Strin
         let epoch = segment.epochs.iter().rev().find(|(_, start)| *start <= last).map(|(epoch, _)| *epoch);
         let is_described = (segment.start_offset..=segment.end_offset).contains(&last)
             && batch.max_timestamp() <= segment.max_timestamp_ms
-            && epoch == Some(batch.leader_epoch());
+            // The epochs of the records before the log start offset are forgotten.
+            && epoch.is_none_or(|epoch| epoch == batch.leader_epoch());
         if !is_described || batch.verify_crc().is_err() {
             return Err(format!("its object has {:?}", batch.header()));
         }

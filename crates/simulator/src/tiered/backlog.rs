@@ -40,8 +40,12 @@ impl World {
         for key in self.bucket.objects.keys().filter(|key| !self.bucket.deleted.contains(*key)) {
             let id = parsed(key).partition;
             let topic = &tiered.topics[&id.topic_id];
-            if !topic.exists || !topic.is_enabled && self.is_tiered_and_intact(&id) {
-                return Err(format!("{key} is left of {topic:?}"));
+            // If all brokers that see a deletion crash before they have recorded it, the objects stay. That a topic is
+            // unknown is no reason to delete them.
+            let is_deletion_known = tiered.segments.deleted_partitions.contains(&id)
+                || tiered.deletion_witnesses.iter().any(|(partition, _)| *partition == id);
+            if is_deletion_known {
+                return Err(format!("{key} is left of the deleted {topic:?}"));
             }
         }
         let is_unfinished = |(id, segment): &(&TopicIdPartition, &RemoteSegment)| {
@@ -118,6 +122,9 @@ impl World {
         let readable: Vec<_> = all.filter(|segment| segment.state == SegmentState::CopyFinished).collect();
         if let Some(segment) = readable.iter().find(|segment| segment.end_offset < start) {
             return Err(format!("the log starts at {start}, after {segment:?}"));
+        }
+        if !self.model.tiered.topics[&id.topic_id].is_enabled {
+            return Ok(());
         }
         let has_expired = |segment: &&&RemoteSegment| {
             retention.expires(Prefix {

@@ -31,6 +31,7 @@ impl World {
             let ids = self.statuses_of(machine).map(|status| status.id).collect();
             self.check_tiered_replicas(machine, ids);
             self.model.tiered.local_starts.retain(|(_, other), _| *other != machine);
+            self.model.tiered.deletion_witnesses.retain(|(_, other)| *other != machine);
         }
     }
 

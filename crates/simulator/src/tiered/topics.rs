@@ -1,6 +1,6 @@
 //! What the model knows of tiered storage: the configs of the tiered topics, and where their logs begin.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::image::{ConfigResource, MetadataImage};
 use types::{LeaderEpoch, Offset, TopicIdPartition, Uuid};
@@ -12,7 +12,6 @@ use crate::world::MachineIndex;
 /// A topic that has or once had `remote.storage.enable=true`.
 #[derive(Clone, Debug, Default)]
 pub struct TieredTopic {
-    pub name: String,
     pub partitions: i32,
     pub exists: bool,
     pub is_enabled: bool,
@@ -36,6 +35,8 @@ pub struct Tiered {
     pub log_starts: BTreeMap<(TopicIdPartition, MachineIndex), i64>,
     /// The base offset of each replica's first local segment.
     pub local_starts: BTreeMap<(TopicIdPartition, MachineIndex), i64>,
+    /// The replicas that were open when their topic was deleted, and whose nodes have run ever since.
+    pub deletion_witnesses: BTreeSet<(TopicIdPartition, MachineIndex)>,
     /// The batches that `HistoryReader` has got in its last pass, for the partitions that it has finished.
     pub last_reads: BTreeMap<TopicIdPartition, Vec<(Offset, LeaderEpoch)>>,
     /// The latest time that any node has seen.
@@ -48,7 +49,11 @@ impl Tiered {
     pub fn update_topics(&mut self, image: &MetadataImage) {
         self.metadata_topic = image.topics.id(tiering::METADATA_TOPIC);
         for (id, topic) in &mut self.topics {
-            topic.exists = image.topics.by_id(*id).is_some();
+            if topic.exists && image.topics.by_id(*id).is_none() {
+                topic.exists = false;
+                let replicas = self.local_starts.keys().filter(|(partition, _)| partition.topic_id == *id);
+                self.deletion_witnesses.extend(replicas);
+            }
         }
         for topic in image.topics.iter() {
             let properties = image.properties(&ConfigResource::topic(&topic.name));
@@ -60,7 +65,6 @@ impl Tiered {
                 continue;
             }
             let tiered = TieredTopic {
-                name: topic.name.to_string(),
                 partitions: topic.partitions.len() as i32,
                 exists: true,
                 is_enabled,
