@@ -23,7 +23,8 @@ impl Lineage<'_> {
             if let Ok(at) = self.epochs.binary_search_by_key(&epoch, |entry| entry.0) {
                 let local_end = self.epochs.get(at + 1).map_or(self.end_offset, |next| next.1);
                 let common = end.min(local_end);
-                if start.max(self.epochs[at].1).max(segment.start_offset) < common {
+                // The log's first record of the epoch does not matter: compaction or retention may have moved it.
+                if start.max(segment.start_offset) < common {
                     return Some(common);
                 }
             }
@@ -144,8 +145,7 @@ impl Chain {
         links
     }
 
-    /// The end of the whole segments that follow each other from `offset` on. Uploads continue there, and the local
-    /// records before it may be deleted.
+    /// The end of the whole segments that follow each other from `offset` on. Uploads continue there.
     pub fn uploaded_end(&self, offset: Offset) -> Offset {
         let mut end = offset;
         for link in &self.whole[self.whole.partition_point(|link| link.to <= offset)..] {
@@ -155,6 +155,11 @@ impl Chain {
             end = link.to;
         }
         end
+    }
+
+    /// The end of the records that can be read from `offset` on, also from partial segments.
+    pub fn readable_end(&self, offset: Offset) -> Offset {
+        self.links_from(offset).last().map_or(offset, |link| link.to)
     }
 
     /// The last offset of the newest whole segment.

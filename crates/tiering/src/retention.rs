@@ -1,6 +1,8 @@
 //! What the leader of a tiered partition deletes. Retention first moves the log start offset, and a segment is deleted
 //! when the log no longer needs it. Nothing is deleted because of something that the list of segments lacks.
 
+use std::ops::Range;
+
 use storage::{Retention, SegmentSummary};
 use types::Offset;
 
@@ -32,6 +34,16 @@ impl<'a> LeaderView<'a> {
         let mut kept = self.remote.finished().filter(|segment| segment.end_offset >= self.start_offset);
         let first = kept.next().map_or(self.local_start_offset, |segment| segment.start_offset);
         first.clamp(self.start_offset, self.local_start_offset)
+    }
+
+    /// The first offsets from the log start on that neither a remote nor a local segment has.
+    pub fn first_gap(&self) -> Option<Range<Offset>> {
+        let from = self.chain.readable_end(self.start_offset);
+        let to = self
+            .chain
+            .first_offset_from(from)
+            .map_or(self.local_start_offset, |to| to.min(self.local_start_offset));
+        (from < to).then_some(from..to)
     }
 
     /// The log start offset that `retention.ms` and `retention.bytes` demand, for remote and local records together.
@@ -81,7 +93,7 @@ impl<'a> LeaderView<'a> {
         is_abandoned: impl Fn(&RemoteSegment) -> bool,
     ) -> impl Iterator<Item = &'a RemoteSegment> {
         let has_all_epochs = self.lineage.epochs.first().is_some_and(|first| first.1 <= self.start_offset);
-        let uploaded_end = self.chain.uploaded_end(self.start_offset);
+        let readable_end = self.chain.readable_end(self.start_offset);
         self.remote.segments().iter().filter(move |segment| {
             let is_below_start = segment.end_offset < self.start_offset;
             let ends_by =
@@ -94,7 +106,7 @@ impl<'a> LeaderView<'a> {
                 // A former leader can still finish it just before the deletion begins, and replicas then delete their
                 // local copies. So other segments must have its records.
                 SegmentState::CopyStarted => {
-                    is_abandoned(segment) && (is_below_start || ends_by(uploaded_end))
+                    is_abandoned(segment) && (is_below_start || ends_by(readable_end))
                 }
                 SegmentState::DeleteStarted | SegmentState::DeleteFinished => false,
             }

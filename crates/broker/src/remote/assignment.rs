@@ -92,8 +92,9 @@ impl Shard {
         let term = self.remote.new_id();
         let first_round = if leads { self.remote.read_to_end(&id) } else { 0 };
         let Some(tracked) = self.remote.partitions.get_mut(&id) else { return };
-        tracked.problems.clear(Activity::Copy);
-        tracked.problems.clear(Activity::Expire);
+        for activity in [Activity::Gap, Activity::Copy, Activity::Expire] {
+            tracked.problems.clear(activity);
+        }
         tracked.leadership = leads.then(|| {
             Box::new(Leadership {
                 term,
@@ -180,7 +181,10 @@ impl Shard {
         }
         self.remote.next_round_us = turn.after_ms(interval_ms);
         for partition in self.remote.feeds.keys().copied().collect::<Vec<_>>() {
-            if self.remote.feed(partition).is_unused() && !self.sweeps(partition) {
+            if self.remote.feed(partition).is_unused()
+                && !self.sweeps(partition)
+                && !self.remote.deletions.needs_feed(partition)
+            {
                 self.remote.feeds.remove(&partition);
             } else {
                 self.remote.feed(partition).read_to_end();

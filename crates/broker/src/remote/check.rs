@@ -1,12 +1,12 @@
 //! Brings a local log into line with its remote segments: what local retention may delete, and on the leader the log
 //! start offset.
 
-use actor::cluster_event::EventKind;
 use actor::event::Level;
 use storage::Retention;
 use tiering::{LeaderView, METADATA_TOPIC};
 use types::{Offset, TopicIdPartition};
 
+use super::status::Activity;
 use super::tracked::{Tracked, lineage};
 use crate::partition::Partition;
 use crate::partitions::Slot;
@@ -32,10 +32,17 @@ pub(super) fn leader_view<'a>(tracked: &'a Tracked, partition: &'a Partition, no
 }
 
 impl Tracked {
-    /// Tells the log how much of it is uploaded.
+    /// Tells the log how much of it is uploaded. A leader uploads again what only a partial segment has, so that new
+    /// replicas find a segment to start from. A follower cannot wait for that, because Kafka's leaders do not.
     pub(super) fn update_log(&mut self, log: &mut storage::Log) {
         self.update_chain(log);
-        log.set_uploaded_end(self.chain.uploaded_end(log.local_start_offset()));
+        let from = log.local_start_offset();
+        let leads = self.leadership.is_some();
+        log.set_uploaded_end(if leads {
+            self.chain.uploaded_end(from)
+        } else {
+            self.chain.readable_end(from)
+        });
     }
 }
 
@@ -67,7 +74,7 @@ impl Shard {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         let log = &mut partition.log.stored;
         if partition.offline || !log.is_tiered() {
-            return;
+            return tracked.problems.clear(Activity::Gap);
         }
         let missing = lineage(log).missing_epochs(&tracked.remote, log.start_offset());
         if !missing.is_empty() {
@@ -76,32 +83,42 @@ impl Shard {
         tracked.rebuild_chain(log);
         tracked.update_log(log);
         if is_ready_leader && !leader_view(tracked, partition, turn.now.wall_ms).is_outdated() {
-            self.skip_missing_records(turn, slot);
+            self.skip_deleted_records(slot, turn.now.wall_ms);
             self.expire_records(turn, slot);
+            self.report_gap(turn, slot);
         }
         self.apply_retention_to(turn, slot);
     }
 
-    /// Raises a log start offset below which nothing exists. A replica has such an offset if it has missed a deletion of
-    /// its former leader, or has restarted from an old checkpoint.
-    fn skip_missing_records(&mut self, turn: &mut Turn, slot: Slot) {
+    /// Catches up with deletions that this replica has missed as a follower, or has forgotten in a crash.
+    fn skip_deleted_records(&mut self, slot: Slot, now_ms: i64) {
         let Some(partition) = self.partitions.at(slot) else { return };
         let Some(tracked) = self.remote.partitions.get(&partition.id) else { return };
-        let view = leader_view(tracked, partition, turn.now.wall_ms);
-        let first = view.first_existing_offset();
-        let had_records = view.lineage.epochs.first().is_some_and(|entry| entry.1 < first);
-        if first > view.start_offset && had_records && first > tracked.remote.deleted_end() {
-            let text = format!(
-                "{}: no local or remote segment has the offsets {} to {}, so the log now starts at {first}. Unless they \
-                 were deleted just before the topic was tiered, {METADATA_TOPIC} has lost records: `barnabas \
-                 tiered-storage verify` lists the objects that it does not know",
-                partition.name(),
-                view.start_offset.max(tracked.remote.deleted_end()),
-                first.plus(-1)
-            );
-            turn.report(EventKind::CommittedRecordsTruncated, text);
-        }
-        self.raise_log_start(slot, first);
+        let first = leader_view(tracked, partition, now_ms).first_existing_offset();
+        let is_unrecorded = partition.log.stored.is_start_unrecorded();
+        self.raise_log_start(
+            slot,
+            if is_unrecorded { first } else { first.min(tracked.remote.deleted_end()) },
+        );
+    }
+
+    /// A gap that no deletion explains is lost metadata. The log start offset stays, or consumers would skip the records,
+    /// and the objects would be deleted if the metadata came back.
+    fn report_gap(&mut self, turn: &mut Turn, slot: Slot) {
+        let Some(partition) = self.partitions.at(slot) else { return };
+        let Some(tracked) = self.remote.partitions.get_mut(&partition.id) else { return };
+        tracked.update_chain(&partition.log.stored);
+        let Some(gap) = leader_view(tracked, partition, turn.now.wall_ms).first_gap() else {
+            return tracked.problems.clear(Activity::Gap);
+        };
+        let text = format!(
+            "{METADATA_TOPIC} lists no segment for the offsets {} to {}, so consumers cannot read them. If that topic \
+             cannot be repaired, delete the records before offset {}",
+            gap.start,
+            gap.end.plus(-1),
+            gap.end
+        );
+        self.remote.report_problem(turn, &partition.id, Activity::Gap, text);
     }
 
     fn expire_records(&mut self, turn: &mut Turn, slot: Slot) {
@@ -126,6 +143,7 @@ impl Shard {
         let high_watermark = partition.replica.high_watermark();
         let has_moved = partition.log.stored.delete_records(start, high_watermark).unwrap_or(false);
         if has_moved {
+            self.remote.lookups.wake(&partition.id);
             self.partitions.mark_changed(slot);
             self.flush_deleted_records(slot);
         }

@@ -1,17 +1,19 @@
 //! Removes the objects of deleted topics. A broker that sees a tiered topic being deleted records that for each of its
-//! partitions in `__remote_log_metadata`. The leader of that topic's partition then deletes the segments.
+//! partitions in `__remote_log_metadata`. The partition's last leader then deletes the segments. So does the leader
+//! of the metadata, which finds the record also after a restart, unless it is a broker of Kafka.
 //!
 //! That a topic is merely unknown is never a reason: the metadata of the cluster may be old, or lost.
 
 use std::collections::BTreeMap;
 
 use metadata::image::{ConfigResource, MetadataImage};
-use protocol::{ErrorCode, Str};
+use protocol::Str;
 use tiering::{Change, MetadataRecord, metadata_partition};
 use types::{TopicIdPartition, Uuid};
 
+use super::Remote;
 use super::job::JobId;
-use super::rpcs::{Ask, Purpose};
+use super::rpcs::{Ask, Purpose, Rpc};
 use super::tracked::Tracked;
 use crate::routing::shard_of;
 use crate::shard::{Shard, Turn};
@@ -29,6 +31,9 @@ pub(super) struct Deletions {
     waiting: BTreeMap<TopicIdPartition, Str>,
     sent: BTreeMap<TopicIdPartition, Str>,
     not_before_us: u64,
+    /// The deleted partitions that this shard has led. Once the deletion is recorded, they have their feed and the round
+    /// that reads the record.
+    led: BTreeMap<TopicIdPartition, Option<(i32, u64)>>,
 }
 
 impl Deletions {
@@ -36,12 +41,21 @@ impl Deletions {
         (!self.waiting.is_empty()).then_some(self.not_before_us)
     }
 
-    pub fn on_written(&mut self, turn: &Turn, id: TopicIdPartition, error: ErrorCode) {
-        if let Some(topic) = self.sent.remove(&id)
-            && error.is_error()
-        {
-            self.waiting.insert(id, topic);
-            self.not_before_us = turn.after_ms(RETRY_MS);
+    pub fn needs_feed(&self, feed: i32) -> bool {
+        self.led.values().flatten().any(|(partition, _)| *partition == feed)
+    }
+}
+
+impl Remote {
+    pub(super) fn on_deletion_recorded(&mut self, turn: &Turn, id: TopicIdPartition, rpc: &Rpc) {
+        let Some(topic) = self.deletions.sent.remove(&id) else { return };
+        if rpc.error.is_error() {
+            self.deletions.waiting.insert(id, topic);
+            self.deletions.not_before_us = turn.after_ms(RETRY_MS);
+        } else if self.deletions.led.contains_key(&id) {
+            let feed = rpc.partition.partition;
+            let round = self.feed(feed).read_to_end();
+            self.deletions.led.insert(id, Some((feed, round)));
         }
     }
 }
@@ -67,6 +81,9 @@ impl Shard {
             let is_own = shard_of(&id, self.node.shards) == self.id;
             if was_tiered && is_witness && is_own || self.remote.partitions.contains_key(&id) {
                 self.remote.deletions.waiting.insert(id, topic.name.clone());
+            }
+            if self.remote.partitions.get(&id).is_some_and(|tracked| tracked.leadership.is_some()) {
+                self.remote.deletions.led.insert(id, None);
             }
         }
     }
@@ -95,12 +112,16 @@ impl Shard {
     pub(super) fn adopt_deleted_partitions(&mut self, turn: &Turn, feed: i32) {
         let sweeps = self.sweeps(feed);
         let Some(state) = self.remote.feeds.get(&feed) else { return };
-        let is_ours = |id: &TopicIdPartition| sweeps && state.deleted.contains_key(id);
+        let led = &mut self.remote.deletions.led;
+        let is_read = |(partition, round): (i32, u64)| partition == feed && round <= state.completed_round();
+        led.retain(|id, place| !place.is_some_and(is_read) || state.deleted.contains_key(id));
+        let is_ours =
+            |id: &TopicIdPartition| (sweeps || led.contains_key(id)) && state.deleted.contains_key(id);
         let is_adopted =
             |id: &TopicIdPartition| self.remote.partitions.get(id).is_some_and(|one| one.is_topic_deleted);
         let ended: Vec<_> = state.all_members().filter(|id| is_adopted(id) && !is_ours(id)).collect();
         let is_new = |id: &TopicIdPartition| {
-            sweeps
+            is_ours(id)
                 && self.cluster.topic_by_id(id.topic_id).is_none()
                 && !self.remote.partitions.contains_key(id)
         };

@@ -21,6 +21,8 @@ const BACKOFF_MS_MIN: i64 = 20;
 const BACKOFF_MS_MAX: i64 = 1_000;
 /// About ten seconds of failures. A change of leader is over by then.
 const QUIET_FAILURES: u32 = 15;
+/// The first byte of each record, as in Kafka's other metadata logs.
+const FRAME_VERSION: u8 = 1;
 const BATCH_BYTES_MAX: usize = 16 << 20;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -135,9 +137,9 @@ impl Remote {
         }
     }
 
-    /// Replays the batches of a response. Nothing after a record that cannot be decoded is replayed, because it may be
+    /// Replays the batches of a response. Nothing after a broker's record that cannot be decoded is replayed, because it may be
     /// one that changes what may be deleted.
-    fn replay(&mut self, partition: i32, bytes: &[u8]) -> Result<(), String> {
+    fn replay(&mut self, turn: &mut Turn, partition: i32, bytes: &[u8]) -> Result<(), String> {
         let Some(feed) = self.feeds.get_mut(&partition) else { return Ok(()) };
         let at = |offset: i64, error: &dyn std::fmt::Display| {
             format!("cannot decode offset {offset} of {METADATA_TOPIC}-{partition}: {error}")
@@ -152,7 +154,14 @@ impl Remote {
                 if offset < feed.next_offset {
                     continue;
                 }
-                let decoded = MetadataRecord::decode(record.value.unwrap_or_default());
+                let Some(value @ [FRAME_VERSION, ..]) = record.value else {
+                    let text = format!(
+                        "offset {offset} of {METADATA_TOPIC}-{partition} is skipped: no broker wrote it"
+                    );
+                    self.warnings.warn(turn, text);
+                    continue;
+                };
+                let decoded = MetadataRecord::decode(value);
                 let MetadataRecord { topic, partition: id, change, .. } =
                     decoded.map_err(|error| at(offset, &error))?;
                 let is_new = offset >= feed.replayed_end;
@@ -196,7 +205,7 @@ impl Shard {
             }
             (Stage::Reading, ErrorCode::None) => {
                 let before = feed.next_offset;
-                if let Err(text) = self.remote.replay(partition, &rpc.records) {
+                if let Err(text) = self.remote.replay(turn, partition, &rpc.records) {
                     return self.fail_feed(turn, partition, text);
                 }
                 if self.remote.feed(partition).next_offset == before {

@@ -127,6 +127,12 @@ impl Remote {
         deadlines.into_iter().flatten().min()
     }
 
+    /// Whether an empty follower skips the uploaded records even if the leader still has them on its disk.
+    #[inline]
+    pub fn always_skips_uploaded(&self) -> bool {
+        self.settings.as_ref().is_some_and(|settings| settings.always_skips_uploaded)
+    }
+
     fn settings(&self) -> &settings::Settings {
         self.settings.as_ref().expect("tiered work begins with reading the settings")
     }

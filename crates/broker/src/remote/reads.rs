@@ -6,13 +6,13 @@ use std::ops::Range;
 use bytes::Bytes;
 use protocol::ErrorCode;
 use storage::{AbortedTransaction, Log, TimestampAndOffset};
-use tiering::METADATA_TOPIC;
 use tiering::read::{Miss, Reader, TimeSearch};
 use tiering::store::{StoreReply, StoreRequest};
 use types::{Offset, TopicIdPartition};
 
 use super::Remote;
 use super::status::Activity;
+use super::tracked::Tracked;
 use crate::shard::{Shard, Turn};
 
 /// The remote records of one partition, for the length of one step. `Ok(None)` always means "not yet".
@@ -124,26 +124,28 @@ impl RemoteRecords<'_> {
             Err(Miss::Pending) => Ok(None),
             // Clients retry this error, and never skip records because of it.
             Err(Miss::Failed) => Err(ErrorCode::KafkaStorageError),
-            Err(Miss::NoSegment(offset)) => self.on_missing_segment(offset),
+            Err(Miss::Damaged(offset)) => {
+                if let Some(tracked) = self.remote.partitions.get_mut(&self.id) {
+                    tracked.problems.set(Activity::Read, describe_damage(offset), self.now_us);
+                }
+                Err(ErrorCode::KafkaStorageError)
+            }
+            Err(Miss::NoSegment(offset)) => {
+                // The log start offset is about to move: a leader's with its check, and a follower's with its next fetch.
+                // The leader reports any other gap.
+                let is_deleted =
+                    |tracked: &Tracked| tracked.needs_check || offset < tracked.remote.deleted_end();
+                match self.remote.partitions.get(&self.id).is_none_or(is_deleted) {
+                    true => Ok(None),
+                    false => Err(ErrorCode::KafkaStorageError),
+                }
+            }
         }
     }
+}
 
-    /// Before the first segment, the log start offset is about to move: a leader's with its check, and a follower's with
-    /// its next fetch. Any other gap is damage.
-    fn on_missing_segment<T>(&mut self, offset: Offset) -> Result<Option<T>, ErrorCode> {
-        let Some(tracked) = self.remote.partitions.get_mut(&self.id) else { return Ok(None) };
-        if tracked.needs_check
-            || tracked.remote.finished().next().is_none_or(|first| offset < first.start_offset)
-        {
-            return Ok(None);
-        }
-        let text = format!(
-            "{METADATA_TOPIC} lists no segment with offset {offset}, so consumers cannot pass it. `barnabas \
-             tiered-storage verify` shows the gap"
-        );
-        tracked.problems.set(Activity::Read, text, self.now_us);
-        Err(ErrorCode::KafkaStorageError)
-    }
+pub(super) fn describe_damage(offset: Offset) -> String {
+    format!("the remote segment with offset {offset} is damaged; run `barnabas tiered-storage verify --deep`")
 }
 
 /// Reads the first local batch, because the remote records end with a gap that compaction has left.

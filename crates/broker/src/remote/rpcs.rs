@@ -328,7 +328,7 @@ impl Shard {
         match rpc.purpose {
             Purpose::Feed(id) => self.on_feed_response(turn, id, rpc),
             Purpose::Job(job) => self.on_job_written(turn, job, rpc.error),
-            Purpose::TopicDeletion(id) => self.remote.deletions.on_written(turn, id, rpc.error),
+            Purpose::TopicDeletion(id) => self.remote.on_deletion_recorded(turn, id, &rpc),
         }
     }
 }

@@ -24,6 +24,8 @@ pub(super) struct Settings {
     pub copies_max: usize,
     pub deletions_max: usize,
     pub downloads_max: usize,
+    /// `follower.fetch.last.tiered.offset.enable`
+    pub always_skips_uploaded: bool,
     pub copy_throttle: Throttle,
     pub fetch_throttle: Throttle,
     backoff_ms: i64,
@@ -46,6 +48,7 @@ impl Settings {
             copies_max: 1,
             deletions_max: 1,
             downloads_max: 1,
+            always_skips_uploaded: false,
             copy_throttle: throttle(
                 "remote.log.manager.copy.quota.window.num",
                 "remote.log.manager.copy.quota.window.size.seconds",
@@ -70,6 +73,8 @@ impl Settings {
         // One consumer should reach its full rate whatever the number of shards is.
         self.downloads_max = number(cluster, "remote.log.reader.threads") as usize;
         self.list_offsets_timeout_ms = number(cluster, "remote.list.offsets.request.timeout.ms");
+        self.always_skips_uploaded =
+            cluster.value("follower.fetch.last.tiered.offset.enable").text() == "true";
         let share = |name| match number(cluster, name) {
             i64::MAX => i64::MAX as u64,
             rate => (rate as u64 / leading_shards(node, cluster)).max(1),

@@ -1,4 +1,4 @@
-//! A follower that is empty, or behind the leader's local records, skips what is uploaded. It takes the leader epochs
+//! A follower that is behind the leader's local records skips what is uploaded. It takes the leader epochs
 //! and the producers from the last remote segment, and fetches only the records after it.
 
 use actor::event::Level;
@@ -8,6 +8,7 @@ use tiering::epoch_at;
 use tiering::read::Miss;
 use types::{LeaderEpoch, Offset, TopicIdPartition};
 
+use super::reads::describe_damage;
 use super::status::Activity;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
@@ -26,7 +27,7 @@ pub(super) struct RemoteStart {
 
 impl Shard {
     /// Called when the leader has said what it has uploaded.
-    pub(crate) fn on_leader_uploaded(&mut self, turn: &Turn, slot: Slot, uploaded: Uploaded) {
+    pub(crate) fn on_leader_uploaded(&mut self, turn: &mut Turn, slot: Slot, uploaded: Uploaded) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         let id = partition.id;
         let end = partition.log.log_end_offset();
@@ -43,6 +44,7 @@ impl Shard {
             self.remote.due.insert(id);
             self.pause_following(slot, turn.after_ms(WAIT_MS));
         } else if uploaded.is_required {
+            self.remote.report_problem(turn, &id, Activity::Start, describe_wait(end));
             self.retry_later(turn, slot);
         }
     }
@@ -79,11 +81,13 @@ impl Shard {
                 }
             }
             Err(miss) => {
-                if let (Miss::NoSegment(offset), true) = (miss, start.uploaded.is_required) {
-                    let text = format!(
-                        "this replica waits for a remote segment that ends at offset {offset} or later"
-                    );
-                    self.remote.report_problem(turn, &id, Activity::Start, text);
+                let problem = match miss {
+                    Miss::NoSegment(offset) if start.uploaded.is_required => Some(describe_wait(offset)),
+                    Miss::Damaged(offset) => Some(describe_damage(offset)),
+                    _ => None,
+                };
+                if let Some(problem) = problem {
+                    self.remote.report_problem(turn, &id, Activity::Start, problem);
                 }
                 self.retry_later(turn, slot);
             }
@@ -122,8 +126,13 @@ impl Shard {
     }
 }
 
+fn describe_wait(offset: Offset) -> String {
+    format!("this replica waits for a remote segment of its leader that ends at offset {offset} or later")
+}
+
 impl super::Remote {
-    /// Only a segment that ends with the very record that the leader has named is certain to have the leader's records.
+    /// A segment is certain to have the leader's records if it ends in the epoch that the leader has named, and not after
+    /// its offset. After an unclean election, Kafka can name an offset in the middle of a segment.
     fn state_after(
         &mut self,
         id: TopicIdPartition,
@@ -135,11 +144,16 @@ impl super::Remote {
         let feed = self.partitions.get(&id).and_then(|tracked| self.feeds.get(&tracked.feed?));
         let has_read = feed.is_some_and(|feed| feed.completed_round() >= start.round);
         let mut reader = self.reader(id, log, now_us)?;
-        let mut ending = reader.remote.finished().rev().filter(|segment| segment.end_offset == last_offset);
-        match ending.find(|segment| epoch_at(segment, last_offset) == Some(last_epoch)) {
-            Some(segment) => reader.state_after(segment, log_start_offset),
+        let usable = log.end_offset().max(log_start_offset)..=last_offset;
+        let fitting = reader.remote.finished().filter(|segment| {
+            usable.contains(&segment.end_offset) && epoch_at(segment, segment.end_offset) == Some(last_epoch)
+        });
+        match fitting.max_by_key(|segment| segment.end_offset) {
+            Some(segment) if has_read || segment.end_offset == last_offset => {
+                reader.state_after(segment, log_start_offset)
+            }
             None if has_read => Err(Miss::NoSegment(last_offset)),
-            None => Err(Miss::Pending),
+            _ => Err(Miss::Pending),
         }
     }
 }

@@ -20,6 +20,8 @@ const READ_PROBLEM_US: u64 = 60_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Activity {
+    /// Records are missing between the log start offset and the local records.
+    Gap,
     Copy,
     Expire,
     Read,

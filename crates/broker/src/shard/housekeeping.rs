@@ -11,6 +11,7 @@ impl Shard {
     pub(crate) fn apply_retention(&mut self, turn: &mut Turn) {
         let mut held_up = Vec::new();
         for slot in self.partitions.all_slots() {
+            self.roll_for_upload(turn, slot);
             held_up.extend(self.apply_retention_to(turn, slot).map(|future| (slot, future)));
         }
         let Some(&(slot, (base, timestamp))) = held_up.first() else { return };
@@ -27,6 +28,17 @@ impl Shard {
             base.0
         );
         turn.log(Level::Warning, text);
+    }
+
+    fn roll_for_upload(&mut self, turn: &mut Turn, slot: Slot) {
+        let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
+            return;
+        };
+        match partition.log.stored.roll_for_upload(turn.now.wall_ms) {
+            Ok(true) => self.logs.disk.request_flush(partition.directory, slot),
+            Ok(false) => {}
+            Err(error) => self.on_log_error(turn, slot, &error),
+        }
     }
 
     /// Applies retention to one log. A log that is being cleaned is skipped, because deleting segments would force the

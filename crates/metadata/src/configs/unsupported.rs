@@ -41,10 +41,6 @@ const BROKER: &[(&str, &[&str])] = &[
         ],
     ),
     (
-        "a new replica always begins after the uploaded segments",
-        &["follower.fetch.last.tiered.offset.enable"],
-    ),
-    (
         "a fetch waits for its own maximum time, and the download continues for the next one",
         &["remote.fetch.max.wait.ms"],
     ),

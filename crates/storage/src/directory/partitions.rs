@@ -108,6 +108,9 @@ impl LogDirectory {
             ..self.log_options(partition, config, now_ms)
         };
         let (mut log, opened) = Log::open(options)?;
+        if start_offset.is_none() {
+            log.set_start_unrecorded();
+        }
         log.set_first_dirty_offset(points.first_dirty_offsets.get(partition).copied().unwrap_or_default());
         Ok((log, opened))
     }

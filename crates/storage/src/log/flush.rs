@@ -45,6 +45,7 @@ pub struct FlushedTo {
     log: LogId,
     plan_number: u64,
     active_segment_base: Offset,
+    start_offset: Offset,
 }
 
 /// The files and directories that a flush syncs, files first. If running the plan fails, the log directory has failed.
@@ -198,6 +199,7 @@ impl Log {
             log: self.id,
             plan_number: self.plan_count,
             active_segment_base: self.active_segment_base(),
+            start_offset: self.start_offset,
         };
         Ok(FlushPlan { files, directories, to, log_directory: self.folder.path.clone() })
     }
@@ -226,6 +228,7 @@ impl Log {
     pub fn flushed(&mut self, to: FlushedTo) {
         if self.has_planned(to) && to.truncation_count == self.truncation_count {
             self.synced_snapshot_base = self.synced_snapshot_base.max(to.active_segment_base);
+            self.flushed_start_offset = to.start_offset;
             self.flushed_plan = self.flushed_plan.max(to.plan_number);
             self.flushed_offset = self.flushed_offset.max(to.offset);
             self.recovery_point = self.recovery_point.max(to.recovery_point);
@@ -264,7 +267,7 @@ impl Log {
         // A log that has never had any records needs no checkpoint file. Skipping the file speeds up shutdown and
         // startup on a node with many idle partitions.
         let was_never_written = self.end_offset == Offset::ZERO && self.truncation_count == 0;
-        if self.epochs.is_dirty() && !was_never_written {
+        if self.epochs.is_dirty() && !was_never_written && !self.lacks_remote_epochs {
             let path = self.folder.path.join(LEADER_EPOCH);
             let file = checkpoint::replace_epochs(&*self.folder.file_system, &path, self.epochs.entries())?;
             self.epochs.set_clean();

@@ -65,6 +65,13 @@ pub struct Log {
     end_offset: Offset,
     /// See `Log::uploaded_end`.
     uploaded_end: Offset,
+    /// The log start offset as of the last flush, which has written it to the epoch checkpoint.
+    flushed_start_offset: Offset,
+    /// See `Log::is_start_unrecorded`.
+    is_start_unrecorded: bool,
+    /// True if a tiered log lacks the epochs of its first remote records. Its epoch checkpoint is then not written,
+    /// because the next start would take the first entry for the log start offset.
+    lacks_remote_epochs: bool,
     /// Records and indexes below this offset are synced, and recovery begins here. It is below `start_offset` if
     /// unflushed segments were deleted.
     recovery_point: Offset,
@@ -151,6 +158,7 @@ impl Log {
         self.config = config;
         if was_tiered && !self.is_tiered() {
             self.uploaded_end = Offset::ZERO;
+            self.lacks_remote_epochs = false;
             self.set_start_offset(self.first_segment_base());
         }
     }

@@ -92,9 +92,10 @@ impl Log {
             true => checkpoint::read_epochs(&*folder.file_system, &epochs_path),
             false => Ok(Vec::new()),
         };
+        let may_be_empty = options.clean && options.config.local_retention.is_none();
         let epochs = match epochs {
             Err(Error::Unreadable { .. }) => None,
-            read => Some(read?).filter(|epochs| options.clean || !epochs.is_empty()),
+            read => Some(read?).filter(|epochs| may_be_empty || !epochs.is_empty()),
         };
         let topic_id = match options.topic_id {
             None if has_file(partition_metadata::FILE) => {
@@ -113,6 +114,9 @@ impl Log {
             start_offset: options.start_offset,
             end_offset: Offset::ZERO,
             uploaded_end: Offset::ZERO,
+            flushed_start_offset: Offset::ZERO,
+            is_start_unrecorded: false,
+            lacks_remote_epochs: false,
             recovery_point,
             flushed_offset: recovery_point,
             first_uncertain_offset: None,
@@ -142,6 +146,9 @@ impl Log {
             log.rebuild_epochs()?;
         }
         let opened = log.recover(&listing, &options)?;
+        if log.is_tiered() {
+            log.find_tiered_start(damaged_epochs);
+        }
         if options.clean {
             log.synced_snapshot_base = log.active_segment_base();
         }

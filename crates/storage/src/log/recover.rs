@@ -36,7 +36,6 @@ impl Log {
         if self.end_offset < options.start_offset {
             self.truncate_fully_and_start_at(options.start_offset, now_ms)?;
         }
-        // The checkpoint of a tiered log may be too low. Its leader corrects that from the list of remote segments.
         let start = match self.is_tiered() {
             true => options.start_offset,
             false => options.start_offset.max(self.first_segment_base()),

@@ -53,6 +53,7 @@ impl Log {
             let (start, end) = (self.start_offset, high_watermark.min(self.end_offset));
             return Err(ReadError::OutOfRange { offset: new_start, start, end });
         }
+        self.is_start_unrecorded = false;
         if new_start <= self.start_offset {
             return Ok(false);
         }
@@ -64,6 +65,7 @@ impl Log {
         self.start_offset = self.start_offset.max(start);
         self.drop_passed_uncertain_offset();
         self.epochs.truncate_from_start(self.start_offset);
+        self.lacks_remote_epochs &= self.has_unknown_epochs();
         self.producers.truncate_from_start(self.start_offset);
     }
 
@@ -138,15 +140,11 @@ impl Log {
             if next_base > high_watermark && !is_planted(Planted::UncommittedDeleted) {
                 break;
             }
-            if self.segments.len() == 1 && !self.roll(now_ms)? {
+            if self.is_tiered() && !self.may_delete_local(next_base, result) {
                 break;
             }
-            if self.is_tiered() && next_base > self.start_offset {
-                // A flush makes the leader epochs of the segment durable, and lets its upload begin.
-                result.awaits_flush |= next_base > self.recovery_point;
-                if next_base > self.recovery_point.min(self.uploaded_end) {
-                    break;
-                }
+            if self.segments.len() == 1 && !self.roll(now_ms)? {
+                break;
             }
             // Only the snapshot at the next base offset remembers the producers of the deleted records.
             if next_base > self.synced_snapshot_base && !self.producers.is_empty() {
@@ -166,6 +164,31 @@ impl Log {
             self.rename_deleted(base, now_ms)?;
         }
         Ok(())
+    }
+
+    /// Whether a tiered log can do without its local records below `end`. After a crash, only the epoch checkpoint tells
+    /// which records are remote and which are deleted, so a flush comes first. On a full disk the flush may not
+    /// have written it, and the space is freed all the same.
+    fn may_delete_local(&self, end: Offset, result: &mut RetentionResult) -> bool {
+        if end > self.uploaded_end() {
+            return false;
+        }
+        let start = self.start_offset;
+        let is_synced =
+            self.flushed_start_offset >= start.min(end) && end <= self.synced_snapshot_base.max(start);
+        result.awaits_flush |= !is_synced;
+        is_synced
+    }
+
+    /// Closes the active segment of a tiered log if it is past the local retention, so that it can be uploaded. Returns
+    /// true if it has. This is not part of `apply_retention`, which also runs after each upload: records with old
+    /// timestamps would then get a segment for each round trip to the object store.
+    pub fn roll_for_upload(&mut self, now_ms: i64) -> Result<bool> {
+        if !self.is_tiered() || !self.config.delete {
+            return Ok(false);
+        }
+        let count = self.count_over_age(now_ms, &mut RetentionResult::default())?.max(self.count_over_size());
+        if count == self.segments.len() { self.roll(now_ms) } else { Ok(false) }
     }
 
     fn rename_deleted(&mut self, base: Offset, now_ms: i64) -> Result<()> {

@@ -58,6 +58,31 @@ impl Log {
         self.start_offset.max(self.first_segment_base())
     }
 
+    /// Called when a tiered log is opened. An intact epoch checkpoint begins at the log start offset, and may be newer
+    /// than the checkpoint of that offset. Epochs that were rebuilt begin with the local records.
+    pub(super) fn find_tiered_start(&mut self, were_epochs_rebuilt: bool) {
+        match self.epochs.entries().first() {
+            Some(&(_, first)) if !were_epochs_rebuilt => self.set_start_offset(first),
+            _ => self.lacks_remote_epochs = self.has_unknown_epochs(),
+        }
+    }
+
+    pub(super) fn has_unknown_epochs(&self) -> bool {
+        let known_from = self.epochs.entries().first().map_or(self.end_offset, |entry| entry.1);
+        self.start_offset < known_from.min(self.local_start_offset())
+    }
+
+    /// True if the log was opened as tiered without a checkpoint of its start offset. It may have been tiered only while
+    /// the node was down, so the records between that offset and the first segment may be long deleted. The next call
+    /// of `delete_records` settles it.
+    pub fn is_start_unrecorded(&self) -> bool {
+        self.is_start_unrecorded
+    }
+
+    pub(crate) fn set_start_unrecorded(&mut self) {
+        self.is_start_unrecorded = self.is_tiered();
+    }
+
     /// The local records below this offset are also in the object store, or are deleted.
     pub fn uploaded_end(&self) -> Offset {
         self.uploaded_end.max(self.start_offset)
@@ -179,12 +204,15 @@ impl Log {
         // The epochs are synced first. With those of the old log, the new one would take the remote segments for the
         // records of other leaders. Recovery removes the epochs beyond the end of the old log.
         let path = self.folder.path.join(LEADER_EPOCH);
-        let text = checkpoint::format_epochs(epochs.entries());
+        let is_complete = epochs.entries().first().is_some_and(|first| first.1 <= start.log_start_offset);
+        let text = checkpoint::format_epochs(if is_complete { epochs.entries() } else { &[] });
         self.epochs.set_dirty();
         self.folder.file_system.write_atomically(&path, text.as_bytes()).at_path(|| path)?;
         self.reset_with_producers(start.local_start_offset, start.producers, now_ms)?;
         self.start_offset = start.log_start_offset.min(start.local_start_offset);
         self.epochs = epochs;
+        self.epochs.set_dirty();
+        self.lacks_remote_epochs = !is_complete;
         Ok(())
     }
 
@@ -192,7 +220,7 @@ impl Log {
     pub fn prepend_epochs(&mut self, earlier: &[(LeaderEpoch, Offset)]) {
         let all = earlier.iter().chain(self.epochs.entries()).copied().collect();
         self.epochs = LeaderEpochs::new(all);
-        self.epochs.truncate_from_start(self.start_offset);
+        self.set_start_offset(self.start_offset);
         self.epochs.set_dirty();
     }
 }

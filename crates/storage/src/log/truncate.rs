@@ -106,6 +106,8 @@ impl Log {
         self.first_uncertain_offset = None;
         self.first_dirty_offset = offset;
         self.synced_snapshot_base = self.synced_snapshot_base.min(offset);
+        self.flushed_start_offset = Offset::ZERO;
+        self.lacks_remote_epochs = false;
         self.epochs.clear();
         self.producers.clear();
         Ok(())

@@ -14,8 +14,8 @@ pub(super) struct Block {
     bytes: Bytes,
     /// The base offsets and positions of some batches.
     marks: Vec<(Offset, usize)>,
-    /// The offset after the last batch.
-    pub end_offset: Offset,
+    /// From the first batch to the offset after the last.
+    pub offsets: Range<Offset>,
 }
 
 /// Consecutive batches of a block.
@@ -50,7 +50,8 @@ impl Block {
         if position != bytes.len() {
             return Err("a batch is cut off, or the offset index is wrong".to_owned());
         }
-        Ok(Block { bytes, marks, end_offset })
+        let first_offset = marks.first().map_or(end_offset, |mark| mark.0);
+        Ok(Block { bytes, marks, offsets: first_offset..end_offset })
     }
 
     pub fn size(&self) -> usize {

@@ -170,7 +170,9 @@ impl Cache {
 
     /// Stores a part that needs no download, because it has no bytes.
     pub(super) fn insert_empty(&mut self, download: &Download, now_us: u64) -> Result<(), String> {
-        self.store(download, Ok(Bytes::new()), now_us).map(drop)
+        let content = Content::decode(download.key.1, &download.shape, Bytes::new(), self.block_bytes())?;
+        self.insert(download, State::Ready(content), ENTRY_BYTES, now_us);
+        Ok(())
     }
 
     pub fn has_queued(&self) -> bool {

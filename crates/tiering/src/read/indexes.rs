@@ -10,43 +10,57 @@ const TIME_ENTRIES_MAX: usize = 1024;
 /// Divides a segment into blocks. Each begins at an entry of the offset index, so it consists of whole batches.
 #[derive(Clone, Debug)]
 pub(super) struct BlockTable {
-    /// The position of each block, and an offset from which on no batch of an earlier block is needed. The last entry
-    /// is the end of the segment.
-    starts: Vec<(u32, Offset)>,
+    /// The last entry is the end of the segment.
+    starts: Vec<BlockStart>,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct BlockStart {
+    position: u32,
+    /// From this offset on, no batch of an earlier block is needed.
+    offset: Offset,
+    /// False while only the index says so, which has no checksum.
+    is_confirmed: bool,
 }
 
 impl BlockTable {
     pub fn new(index: &[u8], base: Offset, size: u32, block_bytes: u32) -> BlockTable {
-        let mut starts = vec![(0, base)];
+        let mut starts = vec![BlockStart { position: 0, offset: base, is_confirmed: true }];
         for &[a, b, c, d, e, f, g, h] in index.as_chunks::<8>().0 {
             let offset = base.plus(u32::from_be_bytes([a, b, c, d]).into());
             let position = u32::from_be_bytes([e, f, g, h]);
-            let (last_position, last_offset) = starts[starts.len() - 1];
+            let last = starts[starts.len() - 1];
             // Blocks follow multiples of their size, as the chunks of compressed objects do.
-            if position / block_bytes > last_position / block_bytes && position < size && offset > last_offset
+            if position / block_bytes > last.position / block_bytes && position < size && offset > last.offset
             {
-                starts.push((position, offset));
+                starts.push(BlockStart { position, offset, is_confirmed: false });
             }
         }
-        starts.push((size, Offset(i64::MAX)));
+        starts.push(BlockStart { position: size, offset: Offset(i64::MAX), is_confirmed: false });
         BlockTable { starts }
     }
 
     /// The block in which the search for an offset begins.
     pub fn block_of(&self, offset: Offset) -> usize {
-        self.starts.partition_point(|start| start.1 <= offset).saturating_sub(1)
+        self.starts.partition_point(|start| start.offset <= offset).saturating_sub(1)
     }
 
     pub fn range(&self, block: usize) -> Option<Range<u64>> {
-        Some(self.starts.get(block)?.0.into()..self.starts.get(block + 1)?.0.into())
+        Some(self.starts.get(block)?.position.into()..self.starts.get(block + 1)?.position.into())
     }
 
-    /// Notes where a block ends. The index has the last offset of a batch, so without this a reader that continues with
-    /// the next block would look into this one again.
-    pub fn set_end(&mut self, block: usize, end: Offset) {
-        let first = self.starts.get(block).map_or(end, |start| start.1);
-        if let Some(next) = self.starts.get_mut(block + 1) {
-            next.1 = end.min(next.1).max(first);
+    /// Corrects the table with the offsets that a block really has. The index has the last offset of a batch, so a
+    /// reader that continues with the next block would otherwise look into this one again. A damaged index would make
+    /// it skip records.
+    pub fn set_offsets(&mut self, block: usize, offsets: Range<Offset>) {
+        if !self.starts[block].is_confirmed {
+            self.starts[block].offset = offsets.start.max(self.starts[block - 1].offset);
+        }
+        let end = offsets.end.max(self.starts[block].offset);
+        self.starts[block + 1].offset = end;
+        self.starts[block + 1].is_confirmed = true;
+        for later in &mut self.starts[block + 2..] {
+            later.offset = later.offset.max(end);
         }
     }
 

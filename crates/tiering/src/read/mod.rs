@@ -19,6 +19,8 @@ pub enum Miss {
     Pending,
     /// A download has failed. It is repeated after a backoff, during which reads are `Pending`.
     Failed,
+    /// The segment with this offset lacks a part, or has a batch that cannot be decoded.
+    Damaged(types::Offset),
     /// No remote segment has this offset.
     NoSegment(types::Offset),
 }

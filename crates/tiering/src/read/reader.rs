@@ -21,6 +21,8 @@ use crate::segment::RemoteSegment;
 
 /// How many blocks are downloaded ahead of a sequential reader.
 const BLOCKS_AHEAD: u64 = 8;
+/// How many manifests are downloaded ahead of a search for abort markers.
+const ABORTS_AHEAD: usize = 8;
 
 pub struct Reader<'a> {
     pub cache: &'a mut Cache,
@@ -89,21 +91,20 @@ impl<'a> Reader<'a> {
         while offset < self.local_start_offset {
             let link = self.chain.links_from(offset).next().ok_or(Miss::NoSegment(offset))?;
             let segment = self.segment(link);
-            let mut block = self.table(segment)?.block_of(offset);
-            while self.table(segment)?.range(block).is_some() {
-                let Content::Block(content) = self.content(segment, Part::Block(block))? else {
-                    unreachable!()
-                };
-                let end = content.end_offset;
-                let selection = content.select(offset..offsets.end.min(link.to), bytes_max, at_least_one);
-                self.table(segment)?.set_end(block, end);
-                if end > offset {
-                    return Ok(Some((Place { link, block }, selection)));
-                }
-                self.cache.note_read((segment.id, Part::Block(block)), true, self.now_us);
-                block += 1;
+            let block = self.table(segment)?.block_of(offset);
+            if self.table(segment)?.range(block).is_none() {
+                offset = link.to;
+                continue;
             }
-            offset = link.to;
+            let Content::Block(content) = self.content(segment, Part::Block(block))? else { unreachable!() };
+            let found = content.offsets.clone();
+            let selection = content.select(offset..offsets.end.min(link.to), bytes_max, at_least_one);
+            let table = self.table(segment)?;
+            table.set_offsets(block, found);
+            if table.block_of(offset) == block {
+                return Ok(Some((Place { link, block }, selection)));
+            }
+            self.cache.note_read((segment.id, Part::Block(block)), true, self.now_us);
         }
         Ok(None)
     }
@@ -160,6 +161,9 @@ impl<'a> Reader<'a> {
             if segment.is_transaction_index_empty {
                 continue;
             }
+            if !self.cache.contains((segment.id, Part::Aborts)) {
+                self.request_later_aborts(link.to);
+            }
             let Content::Aborts(entries) = self.content(segment, Part::Aborts)? else { unreachable!() };
             let first = entries.partition_point(|entry| entry.last_offset < link.from);
             for entry in entries[first..].iter().take_while(|entry| entry.last_offset < searched_to) {
@@ -177,6 +181,20 @@ impl<'a> Reader<'a> {
             return Err(Miss::NoSegment(searched_to));
         }
         Ok(Some(searched_to))
+    }
+
+    /// Kafka before 4.0 does not record which segments have no aborts, so many may have to be asked.
+    fn request_later_aborts(&mut self, from: Offset) {
+        for link in self.chain.links_from(from).take(ABORTS_AHEAD) {
+            let segment = self.segment(link);
+            if link.from >= self.local_start_offset || segment.is_transaction_index_empty {
+                return;
+            }
+            // The read that reaches the segment handles the result.
+            if !self.cache.contains((segment.id, Part::Manifest)) {
+                let _ = self.manifest(segment);
+            }
+        }
     }
 
     /// Continues a search. `None` means that no remote record matches.
@@ -207,7 +225,7 @@ impl<'a> Reader<'a> {
                         search.timestamp,
                         decompressed_bytes_max,
                     );
-                    if let Some(found) = found.map_err(|_| Miss::Failed)? {
+                    if let Some(found) = found.map_err(|_| Miss::Damaged(batch.base_offset()))? {
                         return Ok(Some(found));
                     }
                 }
@@ -257,7 +275,9 @@ impl<'a> Reader<'a> {
             let download = self.download(segment, part)?;
             match &download.range {
                 Some(range) if range.is_empty() => {
-                    self.cache.insert_empty(&download, self.now_us).map_err(|_| Miss::Failed)?;
+                    self.cache
+                        .insert_empty(&download, self.now_us)
+                        .map_err(|_| Miss::Damaged(segment.start_offset))?;
                 }
                 _ => self.cache.request(download, self.now_us),
             }

@@ -180,8 +180,14 @@ fn fuzz_damaged_objects() {
         let chosen = random.below(case.objects.len() as u64) as usize;
         let object = case.objects.values_mut().nth(chosen).unwrap();
         *object = mutate(object, random).into();
-        if let Ok(offsets) = case.consume(Offset::ZERO, 1000) {
+        let has_intact_log = !case.objects.keys().nth(chosen).unwrap().ends_with(".log");
+        let from = random.below(case.end.0 as u64) as i64;
+        // KAFKA-15511: a damaged index must not make a consumer skip records.
+        if let Ok(offsets) = case.consume(Offset(from), 1000) {
             assert!(offsets.is_sorted_by(|one, next| one < next));
+            assert!(
+                !has_intact_log || offsets.iter().eq(case.offsets.iter().filter(|offset| **offset >= from))
+            );
         }
         let mut search = TimeSearch { timestamp: random.below(case.end.0 as u64) as i64, from: Offset::ZERO };
         if let Ok(Some(found)) = case.run(|reader| reader.search(&mut search, 1 << 20)) {

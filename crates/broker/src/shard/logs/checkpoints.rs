@@ -183,6 +183,7 @@ impl Shard {
             let offset = match kind {
                 CheckpointKind::RecoveryPoint => log.recovery_point(),
                 CheckpointKind::HighWatermark => partition.replica.high_watermark(),
+                CheckpointKind::LogStart if log.is_start_unrecorded() => return None,
                 CheckpointKind::LogStart
                     if log.is_tiered() || log.start_offset() > log.first_segment_base() =>
                 {

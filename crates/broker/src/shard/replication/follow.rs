@@ -128,7 +128,7 @@ impl Shard {
             leader_epoch: partition.replica.leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch(),
             has_uncertain_records: log.stored.first_uncertain_offset().is_some(),
-            asks_for_uploaded: partition.asks_for_uploaded(),
+            asks_for_uploaded: self.remote.always_skips_uploaded() && partition.asks_for_uploaded(),
         };
         fetcher.set(id, &partition.topic, position);
         if partition.must_wait_to_fetch() {

@@ -65,7 +65,7 @@ fn a_new_leader_finishes_a_deletion_that_it_has_not_heard_of() {
     test.cluster.pass(ROUND_MS);
     test.assert_records_from(8);
     assert_eq!(test.cluster.bucket.objects.len(), 3);
-    assert!(!test.has_logged("no local or remote segment"));
+    assert!(!test.has_logged("lists no segment"));
 }
 
 #[test]
@@ -104,4 +104,50 @@ fn the_objects_of_a_deleted_topic_are_removed_also_after_a_restart() {
     let end = test.cluster.metrics(3).partitions[0].log_end_offset;
     test.cluster.pass(10_000);
     assert_eq!(test.cluster.metrics(3).partitions[0].log_end_offset, end, "the deletion has ended");
+}
+
+#[test]
+fn the_last_leader_removes_a_deleted_topic_if_the_leader_of_the_metadata_does_not() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(9);
+    test.cluster.settings.remote_key_prefix = None;
+    test.cluster.kill(3, false);
+    test.cluster.start(3);
+    test.cluster.commit(vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: test.topic })]);
+    test.cluster.pass(5_000);
+    assert_eq!(test.cluster.bucket.objects.len(), 0);
+}
+
+#[test]
+fn a_crash_does_not_undo_the_deletion_of_records_that_were_never_uploaded() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(5);
+    test.cluster.pass(61_000);
+    test.cluster.bucket.health = Health::Refusing;
+    test.produce(8);
+    test.cluster.kill(3, false);
+    test.call(2, delete_records_before(12));
+    test.cluster.pass(ROUND_MS);
+    assert_eq!(test.local_segments(1), 1);
+    test.cluster.kill(1, false);
+    for node in [1, 3] {
+        test.cluster.start(node);
+    }
+    test.elect(1, &[1]);
+    test.cluster.pass(ROUND_MS);
+    test.assert_records_from(12);
+}
+
+#[test]
+fn a_topic_that_is_tiered_while_its_broker_is_down_keeps_its_log_start() {
+    let mut test = Tiered::new(&[1], &[("remote.storage.enable", "false"), ("retention.bytes", "5000")]);
+    test.produce(13);
+    test.cluster.pass(400_000);
+    test.cluster.kill(1, false);
+    test.configure(&[("remote.storage.enable", "true")]);
+    test.cluster.start(1);
+    test.elect(1, &[1]);
+    test.cluster.pass(ROUND_MS);
+    test.assert_records_from(8);
+    assert_eq!(test.statistics().problem, None);
 }

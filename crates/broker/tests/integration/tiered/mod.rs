@@ -49,6 +49,12 @@ impl Tiered {
         Tiered::on(Cluster::new(3, 2), replicas, configs)
     }
 
+    fn with_property(name: &str, value: &str, configs: &[(&str, &str)]) -> Tiered {
+        let mut cluster = Cluster::new(3, 2);
+        cluster.properties.push((name.to_owned(), value.to_owned()));
+        Tiered::on(cluster, &[1], configs)
+    }
+
     fn on(mut cluster: Cluster, replicas: &[i32], configs: &[(&str, &str)]) -> Tiered {
         cluster.settings = Settings {
             remote_key_prefix: Some("prefix/".into()),

@@ -78,9 +78,27 @@ fn lost_metadata_is_reported_and_deletes_no_object() {
     test.cluster.commit(vec![MetadataRecord::RemoveTopic(removal)]);
     test.cluster.create_topic(METADATA_TOPIC, &[3], &[]);
     test.cluster.pass(10_000);
-    assert!(test.has_logged("no local or remote segment has the offsets 0 to 7"));
-    assert_eq!(test.cluster.bucket.objects, objects);
+    assert!(test.statistics().problem.unwrap().contains("lists no segment for the offsets 0 to 7"));
+    assert_eq!(
+        (test.offset(EARLIEST), test.fetch(0, 1, false).error_code),
+        (0, ErrorCode::KafkaStorageError.code())
+    );
+    test.call(2, crate::replication::delete_records_before(8));
+    test.cluster.pass(ROUND_MS);
+    assert_eq!((test.statistics().problem, &test.cluster.bucket.objects), (None, &objects));
     test.assert_records_from(8);
+}
+
+#[test]
+fn a_stray_record_in_the_metadata_is_skipped() {
+    let mut test = Tiered::new(&[1], &[]);
+    let mut request = produce_request(crate::support::batch(&["hello"]), -1, 1000);
+    request.topic_data[0].name = METADATA_TOPIC.into();
+    let client = test.cluster.connect(3, 0);
+    test.call_on(client, 10, request);
+    test.produce(5);
+    assert_eq!(test.cluster.bucket.segment_count(), 1);
+    assert!(test.has_logged("offset 0 of __remote_log_metadata-0 is skipped"));
 }
 
 #[test]
@@ -98,9 +116,7 @@ fn a_broker_without_a_store_keeps_its_segments() {
 
 #[test]
 fn uploads_keep_their_byte_rate() {
-    let mut cluster = Cluster::new(3, 2);
-    cluster.properties.push(("remote.log.manager.copy.max.bytes.per.second".into(), "2000".into()));
-    let mut test = Tiered::on(cluster, &[1], &[]);
+    let mut test = Tiered::with_property("remote.log.manager.copy.max.bytes.per.second", "2000", &[]);
     test.produce(41);
     test.cluster.pass(10_000);
     assert_eq!(test.cluster.bucket.segment_count(), 5);

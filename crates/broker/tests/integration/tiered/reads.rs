@@ -102,3 +102,16 @@ fn a_missing_or_damaged_object_is_an_error_and_never_skipped() {
         }
     }
 }
+
+/// KAFKA-15047: the active segment of a quiet topic was never uploaded.
+#[test]
+fn old_records_close_a_segment_only_at_the_retention_check() {
+    let mut test = Tiered::new(&[1], &[("local.retention.ms", "1000")]);
+    test.first_ms -= 60_000;
+    test.produce(10);
+    test.cluster.pass(5_000);
+    assert_eq!(test.cluster.bucket.segment_count(), 2);
+    test.cluster.pass(300_000);
+    assert_eq!((test.cluster.bucket.segment_count(), test.offset(EARLIEST_LOCAL)), (3, 10));
+    test.assert_records_from(0);
+}

@@ -7,6 +7,8 @@ use super::*;
 use crate::cluster::bucket::Health;
 use crate::cluster::directory_id;
 
+const ALWAYS_SKIPS: &str = "follower.fetch.last.tiered.offset.enable";
+
 impl Tiered {
     fn add_second_replica(&mut self) {
         self.cluster.commit(vec![MetadataRecord::PartitionChange(PartitionChangeRecord {
@@ -34,8 +36,9 @@ impl Tiered {
 
 #[test]
 fn a_new_replica_copies_only_what_is_not_uploaded() {
-    for local_retention in ["1", "-2"] {
-        let mut test = Tiered::new(&[1], &[("local.retention.bytes", local_retention)]);
+    for (local_retention, always_skips) in [("1", "false"), ("-2", "true")] {
+        let mut test =
+            Tiered::with_property(ALWAYS_SKIPS, always_skips, &[("local.retention.bytes", local_retention)]);
         test.produce_as(producer(5, 0, false));
         test.produce(21);
         test.call(2, crate::replication::delete_records_before(2));
@@ -52,7 +55,7 @@ fn a_new_replica_copies_only_what_is_not_uploaded() {
 
 #[test]
 fn a_new_replica_copies_the_local_records_while_the_store_is_down() {
-    let mut test = Tiered::new(&[1], &[("local.retention.bytes", "-2")]);
+    let mut test = Tiered::with_property(ALWAYS_SKIPS, "true", &[("local.retention.bytes", "-2")]);
     test.produce(9);
     test.cluster.bucket.health = Health::Hanging;
     test.add_second_replica();
@@ -168,5 +171,16 @@ fn a_move_between_directories_keeps_the_remote_records() {
     test.produce(4);
     test.cluster.pass(ROUND_MS);
     assert_eq!((test.cluster.bucket.segment_count(), test.local_segments(1)), (4, 1));
+    test.assert_records_from(0);
+}
+
+#[test]
+fn a_new_replica_copies_a_log_that_is_all_on_the_disk() {
+    let mut test = Tiered::new(&[1], &[("local.retention.bytes", "-2")]);
+    test.produce(9);
+    test.add_second_replica();
+    test.cluster.pass(ROUND_MS);
+    test.configure(&[("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")]);
+    test.elect(2, &[1, 2]);
     test.assert_records_from(0);
 }
