@@ -56,6 +56,7 @@ fn with_barnabas(run: &mut Command) -> Result<&mut Command> {
         r#""$SUITE_BINARY" storage format -t {cluster_id} -c {config} {features} {quorum}"#,
     );
     run.env("SUITE_START", r#""$SUITE_BINARY" server {config} --override barnabas.metrics.listener="#);
+    run.env("SUITE_STORE_KEY", "barnabas.remote.url");
     // The control ran with this choice, which is part of the names of the tests.
     run.env("SUITE_ONE_TYPE", "combined");
     // A test of ConfigCommandIntegrationTest expects the root logger at this level.
