@@ -50,6 +50,7 @@ pub const STEPS: &[&str] = &[
     "interop upgrade --from 6e75d88",
     "package --test",
     "interop upgrade --from-kafka",
+    "interop tiering",
     "interop monitoring",
     "interop pages --kafka",
     "interop kerberos",

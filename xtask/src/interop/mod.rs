@@ -24,6 +24,7 @@ mod recipes;
 mod schema_registry;
 mod storage;
 mod testing;
+mod tiering;
 mod tls;
 mod upgrade;
 
@@ -91,6 +92,8 @@ enum Command {
     Storage(storage::Storage),
     /// Run the examples for pytest, JUnit and Go in docs/guides/temporary-node-for-tests.md
     Testing,
+    /// Compare tiered storage with Apache Kafka and Aiven's plugin, and migrate a tiered cluster both ways
+    Tiering(tiering::Tiering),
     /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
     Tls,
     /// Upgrade a cluster of the last release, or of Apache Kafka, node by node under load, and go back
@@ -124,6 +127,7 @@ impl Interop {
             Command::SchemaRegistry(command) => command.run(),
             Command::Storage(command) => command.run(),
             Command::Testing => testing::run(),
+            Command::Tiering(command) => command.run(),
             Command::Tls => tls::run(),
             Command::Upgrade(command) => command.run(),
         }
