@@ -15,6 +15,7 @@ mod library;
 mod metadata;
 mod mirror;
 mod monitoring;
+mod object_stores;
 mod oidc;
 mod pages;
 mod quorum;
@@ -23,6 +24,7 @@ mod recipes;
 mod schema_registry;
 mod storage;
 mod testing;
+mod tiering;
 mod tls;
 mod upgrade;
 
@@ -72,6 +74,8 @@ enum Command {
     Mirror,
     /// Check the alert rules, the dashboard and docs/operations/monitoring.md with Prometheus and three nodes
     Monitoring,
+    /// Test the client of object stores with MinIO, SeaweedFS, Azurite and fake-gcs-server: docs/operations/object-stores.md
+    ObjectStores,
     /// Test single sign-on and OAUTHBEARER against a real Keycloak: docs/security/single-sign-on.md
     Oidc,
     /// Check the console's pages, and drive them with Chromium against three nodes: docs/internals/testing-clients-and-services.md
@@ -88,6 +92,8 @@ enum Command {
     Storage(storage::Storage),
     /// Run the examples for pytest, JUnit and Go in docs/guides/temporary-node-for-tests.md
     Testing,
+    /// Compare tiered storage with Apache Kafka and Aiven's plugin, and migrate a tiered cluster both ways
+    Tiering(tiering::Tiering),
     /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
     Tls,
     /// Upgrade a cluster of the last release, or of Apache Kafka, node by node under load, and go back
@@ -112,6 +118,7 @@ impl Interop {
             Command::Metadata(command) => command.run(),
             Command::Mirror => mirror::run(),
             Command::Monitoring => monitoring::run(),
+            Command::ObjectStores => object_stores::run(),
             Command::Oidc => oidc::run(),
             Command::Pages(command) => command.run(),
             Command::Quorum(command) => command.run(),
@@ -120,6 +127,7 @@ impl Interop {
             Command::SchemaRegistry(command) => command.run(),
             Command::Storage(command) => command.run(),
             Command::Testing => testing::run(),
+            Command::Tiering(command) => command.run(),
             Command::Tls => tls::run(),
             Command::Upgrade(command) => command.run(),
         }

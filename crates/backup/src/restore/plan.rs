@@ -231,7 +231,14 @@ fn is_wanted(topic: &str, options: &Options) -> bool {
 
 fn cluster_id(manifest: &Manifest, options: &Options) -> String {
     let brokers: Vec<_> = options.brokers.iter().map(|broker| (broker.id, &broker.rack)).collect();
-    let inputs = (&manifest.owner, manifest.summary.id, brokers, &options.topics, options.without_tiering, options.without_retention);
+    let inputs = (
+        &manifest.owner,
+        manifest.summary.id,
+        brokers,
+        &options.topics,
+        options.without_tiering,
+        options.without_retention,
+    );
     let hash = digest(&SHA256, &serde_json::to_vec(&inputs).expect("the options are strings and numbers"));
     let mut id = *hash.as_ref().first_chunk::<16>().expect("SHA-256 has 32 bytes");
     // The text then begins with a letter. Command lines would take a dash for an option.

@@ -162,7 +162,12 @@ fn options(arguments: &Arguments, config: &StaticConfig) -> Result<Options> {
         "all nodes must restore the same backup, so choose one with --backup NUMBER. They are listed by: barnabas backup list"
     );
     let topics = arguments.topics.iter().cloned().collect();
-    Ok(Options { brokers, topics, without_tiering: arguments.without_tiering || arguments.drill, without_retention: arguments.without_retention })
+    Ok(Options {
+        brokers,
+        topics,
+        without_tiering: arguments.without_tiering || arguments.drill,
+        without_retention: arguments.without_retention,
+    })
 }
 
 /// Refuses a node that would write where the original does.

@@ -53,6 +53,7 @@ impl Log {
             let (start, end) = (self.start_offset, high_watermark.min(self.end_offset));
             return Err(ReadError::OutOfRange { offset: new_start, start, end });
         }
+        self.is_start_unrecorded = false;
         if new_start <= self.start_offset {
             return Ok(false);
         }
@@ -64,6 +65,7 @@ impl Log {
         self.start_offset = self.start_offset.max(start);
         self.drop_passed_uncertain_offset();
         self.epochs.truncate_from_start(self.start_offset);
+        self.lacks_remote_epochs &= self.has_unknown_epochs();
         self.producers.truncate_from_start(self.start_offset);
     }
 
@@ -88,14 +90,16 @@ impl Log {
 
     fn count_below_start(&self) -> usize {
         let next_bases = self.segments.iter().skip(1).map(|segment| segment.base);
-        next_bases.take_while(|next| *next <= self.start_offset).count()
+        let closed = next_bases.take_while(|next| *next <= self.start_offset).count();
+        // The records of a tiered log expire by its start offset, also those of the active segment.
+        closed + usize::from(self.is_tiered() && self.start_offset == self.end_offset)
     }
 
     fn count_over_size(&self) -> usize {
-        let Ok(bytes_max) = u64::try_from(self.config.retention_bytes) else { return 0 };
+        let Ok(bytes_max) = u64::try_from(self.config.disk_retention().bytes) else { return 0 };
         let mut over = self.size().saturating_sub(bytes_max);
         let mut fits = |segment: &&Segment| match over.checked_sub(u64::from(segment.size)) {
-            Some(rest) if self.config.retention_bytes >= 0 && over > 0 => {
+            Some(rest) if over > 0 => {
                 over = rest;
                 true
             }
@@ -105,7 +109,7 @@ impl Log {
     }
 
     fn count_over_age(&mut self, now_ms: i64, result: &mut RetentionResult) -> Result<usize> {
-        let retention_ms = self.config.retention_ms;
+        let retention_ms = self.config.disk_retention().ms;
         if retention_ms < 0 || is_planted(Planted::RetentionTimeIgnored) {
             return Ok(0);
         }
@@ -136,6 +140,9 @@ impl Log {
             if next_base > high_watermark && !is_planted(Planted::UncommittedDeleted) {
                 break;
             }
+            if self.is_tiered() && !self.may_delete_local(next_base, result) {
+                break;
+            }
             if self.segments.len() == 1 && !self.roll(now_ms)? {
                 break;
             }
@@ -151,12 +158,37 @@ impl Log {
             // segment back, and recovery must then check the part of it that was never flushed.
             let start = self.first_segment_base();
             self.flushed_offset = self.flushed_offset.max(start);
-            self.set_start_offset(start);
+            self.set_start_offset(if self.is_tiered() { self.start_offset } else { start });
             let base = segment.base;
             drop(segment);
             self.rename_deleted(base, now_ms)?;
         }
         Ok(())
+    }
+
+    /// Whether a tiered log can do without its local records below `end`. After a crash, only the epoch checkpoint tells
+    /// which records are remote and which are deleted, so a flush comes first. On a full disk the flush may not
+    /// have written it, and the space is freed all the same.
+    fn may_delete_local(&self, end: Offset, result: &mut RetentionResult) -> bool {
+        if end > self.uploaded_end() {
+            return false;
+        }
+        let start = self.start_offset;
+        let is_synced =
+            self.flushed_start_offset >= start.min(end) && end <= self.synced_snapshot_base.max(start);
+        result.awaits_flush |= !is_synced;
+        is_synced
+    }
+
+    /// Closes the active segment of a tiered log if it is past the local retention, so that it can be uploaded. Returns
+    /// true if it has. This is not part of `apply_retention`, which also runs after each upload: records with old
+    /// timestamps would then get a segment for each round trip to the object store.
+    pub fn roll_for_upload(&mut self, now_ms: i64) -> Result<bool> {
+        if !self.is_tiered() || !self.config.delete {
+            return Ok(false);
+        }
+        let count = self.count_over_age(now_ms, &mut RetentionResult::default())?.max(self.count_over_size());
+        if count == self.segments.len() { self.roll(now_ms) } else { Ok(false) }
     }
 
     fn rename_deleted(&mut self, base: Offset, now_ms: i64) -> Result<()> {

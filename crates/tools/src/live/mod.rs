@@ -16,9 +16,9 @@ use protocol::messages::describe_log_dirs_response::DescribeLogDirsResult;
 use crate::ToolExit;
 use crate::connecting::{self, block_on};
 use crate::short_forms::DEFAULT_SERVER;
-use view::{Node, UnhealthyPartition};
 pub(crate) use view::View;
 pub use view::size;
+use view::{Node, UnhealthyPartition};
 
 /// How to print the state.
 #[derive(Clone, Copy, Debug, Default)]

@@ -18,7 +18,8 @@ fn age_seconds(metrics_port: u16) -> f64 {
 fn next_backup(user: &User, metrics_port: u16) -> u64 {
     let started = std::time::Instant::now();
     wait_until(|| started.elapsed().as_secs_f64() > age_seconds(metrics_port) + 0.01);
-    let list: Value = serde_json::from_str(&user.run(0, &format!("{KEY} barnabas backup list {FROM} --json"))).unwrap();
+    let list: Value =
+        serde_json::from_str(&user.run(0, &format!("{KEY} barnabas backup list {FROM} --json"))).unwrap();
     list.as_array().unwrap().last().unwrap()["backup"].as_u64().unwrap()
 }
 
@@ -36,21 +37,38 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     let at = format!("--bootstrap-server 127.0.0.1:{}", node.port);
     user.run(0, &format!("barnabas topics create orders --config retention.ms=987654321 {at}"));
     user.run(0, &format!("printf 'first-canary\\nsecond\\n' | barnabas produce orders {at}"));
-    user.run(0, &format!("barnabas consumer-groups --reset-offsets --group g --topic orders --to-offset 1 --execute {at}"));
+    user.run(
+        0,
+        &format!(
+            "barnabas consumer-groups --reset-offsets --group g --topic orders --to-offset 1 --execute {at}"
+        ),
+    );
     let number = next_backup(&user, metrics_port);
     user.run(0, &format!("barnabas topics delete orders {at}"));
     next_backup(&user, metrics_port);
     node.stop();
 
     user.run(1, "grep -r canary bucket");
-    user.expect(1, &format!("barnabas backup verify {FROM}"), "are encrypted. Set barnabas.backup.encryption.key");
+    user.expect(
+        1,
+        &format!("barnabas backup verify {FROM}"),
+        "are encrypted. Set barnabas.backup.encryption.key",
+    );
     user.expect(0, &format!("{KEY} barnabas backup verify {FROM} --backup {number}"), "can be restored");
-    user.expect(1, &format!("{KEY} barnabas restore {FROM} --data b --topic orders"), "has no topic 'orders'");
+    user.expect(
+        1,
+        &format!("{KEY} barnabas restore {FROM} --data b --topic orders"),
+        "has no topic 'orders'",
+    );
     let restore = format!("restore {FROM} --backup {number}");
     user.expect(1, &format!("{KEY} barnabas {restore} --data a"), "belongs to another cluster");
     user.expect(1, &format!("{with_backups} {restore} --data b"), "Give it another prefix");
     user.expect(1, &format!("{with_backups} {restore} --data b --drill"), "Remove barnabas.backup.url");
-    user.expect(0, &format!("{KEY} barnabas {restore} --data b --dry-run && ! test -e b"), "orders: 1 replica");
+    user.expect(
+        0,
+        &format!("{KEY} barnabas {restore} --data b --dry-run && ! test -e b"),
+        "orders: 1 replica",
+    );
     user.expect(0, &format!("{KEY} barnabas {restore} --data b --drill"), "Node 1 has 2 replicas");
     user.expect(0, &format!("{KEY} barnabas {restore} --data b --drill"), "restored already");
 
@@ -59,7 +77,8 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     let node = user.start(&format!("{with_backups} server --data b"));
     let at = format!("--bootstrap-server 127.0.0.1:{}", node.port);
     user.run(0, &format!("echo third | barnabas produce orders {at}"));
-    let rest = user.run(0, &format!("barnabas console-consumer --topic orders --group g --max-messages 2 {at}"));
+    let rest =
+        user.run(0, &format!("barnabas console-consumer --topic orders --group g --max-messages 2 {at}"));
     assert_contains(&rest, "second\nthird\n");
     user.expect(0, &format!("barnabas topics describe orders {at}"), "987654321");
     wait_until(|| user.read(&format!("{}.out", node.port)).contains("belong to the cluster"));
@@ -68,7 +87,11 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     assert_eq!(user.run(0, "find bucket -type f | sort"), objects);
 
     user.run(0, "for object in bucket/data/*; do printf XXXX | dd of=$object bs=1 seek=9 conv=notrunc; done");
-    user.expect(1, &format!("{KEY} barnabas backup verify {FROM} --backup {number}"), "orders-0: the object data/");
+    user.expect(
+        1,
+        &format!("{KEY} barnabas backup verify {FROM} --backup {number}"),
+        "orders-0: the object data/",
+    );
     user.expect(1, &format!("{KEY} barnabas {restore} --data c"), "has a wrong checksum");
     user.expect(1, &format!("barnabas server --data c --port {}", unused_ports()), "is not empty");
 }

@@ -1,0 +1,152 @@
+//! Brings a local log into line with its remote segments: what local retention may delete, and on the leader the log
+//! start offset.
+
+use actor::event::Level;
+use storage::Retention;
+use tiering::{LeaderView, METADATA_TOPIC};
+use types::{Offset, TopicIdPartition};
+
+use super::status::Activity;
+use super::tracked::{Tracked, lineage};
+use crate::partition::Partition;
+use crate::partitions::Slot;
+use crate::shard::{Shard, Turn};
+
+/// `tracked.chain` must be up to date.
+pub(super) fn leader_view<'a>(tracked: &'a Tracked, partition: &'a Partition, now_ms: i64) -> LeaderView<'a> {
+    let log = &partition.log.stored;
+    let config = log.config();
+    let retention = match config.delete {
+        true => Retention { ms: config.retention_ms, bytes: config.retention_bytes },
+        false => Retention { ms: -1, bytes: -1 },
+    };
+    LeaderView {
+        remote: &tracked.remote,
+        chain: &tracked.chain,
+        lineage: lineage(log),
+        start_offset: log.start_offset(),
+        local_start_offset: log.local_start_offset(),
+        retention,
+        now_ms,
+    }
+}
+
+impl Tracked {
+    /// Tells the log how much of it is uploaded. A leader uploads again what only a partial segment has, so that new
+    /// replicas find a segment to start from. A follower cannot wait for that, because Kafka's leaders do not.
+    pub(super) fn update_log(&mut self, log: &mut storage::Log) {
+        self.update_chain(log);
+        let from = log.local_start_offset();
+        let leads = self.leadership.is_some();
+        log.set_uploaded_end(if leads {
+            self.chain.uploaded_end(from)
+        } else {
+            self.chain.readable_end(from)
+        });
+    }
+}
+
+impl Shard {
+    /// Called when a partition has changed. Its leader uploads a segment as soon as it is closed and stable.
+    #[inline]
+    pub(crate) fn look_for_upload(&mut self, slot: Slot) {
+        if let Some(partition) = self.partitions.at(slot)
+            && partition.log.stored.is_tiered()
+            && partition.replica.is_leader()
+            && !partition.config.remote_log_copy_disable
+            && partition.log.stored.next_upload_end(partition.last_stable_offset()).is_some()
+        {
+            self.remote.due.insert(partition.id);
+        }
+    }
+
+    pub(super) fn check_tiered_partition(&mut self, turn: &mut Turn, id: TopicIdPartition) {
+        let is_ready_leader = self.remote.leader_round(&id).is_some();
+        let Some(tracked) = self.remote.partitions.get_mut(&id) else { return };
+        if !tracked.needs_check || !tracked.is_loaded || tracked.leadership.is_some() && !is_ready_leader {
+            return;
+        }
+        tracked.needs_check = false;
+        if let Some(leadership) = &mut tracked.leadership {
+            leadership.expiry.may_have_work = true;
+        }
+        let Some(slot) = self.partitions.slot(&id) else { return };
+        let Some(partition) = self.partitions.at_mut(slot) else { return };
+        let log = &mut partition.log.stored;
+        if partition.offline || !log.is_tiered() {
+            return tracked.problems.clear(Activity::Gap);
+        }
+        let missing = lineage(log).missing_epochs(&tracked.remote, log.start_offset());
+        if !missing.is_empty() {
+            log.prepend_epochs(&missing);
+        }
+        tracked.rebuild_chain(log);
+        tracked.update_log(log);
+        if is_ready_leader && !leader_view(tracked, partition, turn.now.wall_ms).is_outdated() {
+            self.skip_deleted_records(slot, turn.now.wall_ms);
+            self.expire_records(turn, slot);
+            self.report_gap(turn, slot);
+        }
+        self.apply_retention_to(turn, slot);
+    }
+
+    /// Catches up with deletions that this replica has missed as a follower, or has forgotten in a crash.
+    fn skip_deleted_records(&mut self, slot: Slot, now_ms: i64) {
+        let Some(partition) = self.partitions.at(slot) else { return };
+        let Some(tracked) = self.remote.partitions.get(&partition.id) else { return };
+        let first = leader_view(tracked, partition, now_ms).first_existing_offset();
+        let is_unrecorded = partition.log.stored.is_start_unrecorded();
+        self.raise_log_start(
+            slot,
+            if is_unrecorded { first } else { first.min(tracked.remote.deleted_end()) },
+        );
+    }
+
+    /// A gap that no deletion explains is lost metadata. The log start offset stays, or consumers would skip the records,
+    /// and the objects would be deleted if the metadata came back.
+    fn report_gap(&mut self, turn: &mut Turn, slot: Slot) {
+        let Some(partition) = self.partitions.at(slot) else { return };
+        let Some(tracked) = self.remote.partitions.get_mut(&partition.id) else { return };
+        tracked.update_chain(&partition.log.stored);
+        let Some(gap) = leader_view(tracked, partition, turn.now.wall_ms).first_gap() else {
+            return tracked.problems.clear(Activity::Gap);
+        };
+        let text = format!(
+            "{METADATA_TOPIC} lists no segment for the offsets {} to {}, so consumers cannot read them. If that topic \
+             cannot be repaired, delete the records before offset {}",
+            gap.start,
+            gap.end.plus(-1),
+            gap.end
+        );
+        self.remote.report_problem(turn, &partition.id, Activity::Gap, text);
+    }
+
+    fn expire_records(&mut self, turn: &mut Turn, slot: Slot) {
+        let Some(partition) = self.partitions.at_mut(slot) else { return };
+        let Some(tracked) = self.remote.partitions.get_mut(&partition.id) else { return };
+        let local = match partition.log.stored.segment_summaries() {
+            Ok(local) => local,
+            Err(error) => return self.on_log_error(turn, slot, &error),
+        };
+        tracked.update_chain(&partition.log.stored);
+        let view = leader_view(tracked, partition, turn.now.wall_ms);
+        let start = view.retained_start(&local, partition.replica.high_watermark());
+        let name = partition.name();
+        if self.raise_log_start(slot, start) {
+            turn.log(Level::Info, format!("{name}: retention moved the log start offset to {start}"));
+        }
+    }
+
+    /// Returns true if the offset has moved.
+    fn raise_log_start(&mut self, slot: Slot, start: Offset) -> bool {
+        let Some(partition) = self.partitions.at_mut(slot) else { return false };
+        let high_watermark = partition.replica.high_watermark();
+        let has_moved = partition.log.stored.delete_records(start, high_watermark).unwrap_or(false);
+        if has_moved {
+            self.remote.lookups.wake(&partition.id);
+            self.partitions.mark_changed(slot);
+            self.flush_deleted_records(slot);
+        }
+        has_moved
+    }
+}
