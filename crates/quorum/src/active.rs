@@ -2,6 +2,8 @@
 
 use actor::event::Level;
 use metadata::controller::{Context, Controller, ControllerConfig, Outcome, RECORDS_MAX, new_cluster_record};
+use metadata::features::{METADATA_VERSION, MetadataVersion};
+use metadata::image::MetadataImage;
 use platform::Time;
 use protocol::records::metadata::MetadataRecord;
 use raft::{RaftLog, RoleName};
@@ -115,7 +117,7 @@ impl Quorum {
     fn append_batch(&mut self, records: &[MetadataRecord], turn: &mut Turn<'_>) -> Result<(), String> {
         let base = self.log.end_offset();
         let Some(active) = self.active.as_mut() else { return Ok(()) };
-        let version = active.controller.image().metadata_version();
+        let version = batch_version(active.controller.image(), records);
         let batch = batches::data_batch(records, version, base, active.epoch, turn.now.wall_ms)
             .map_err(|error| error.to_string())?;
         for (offset, record) in (base.0..).zip(records) {
@@ -150,6 +152,20 @@ impl Quorum {
             }
         }
     }
+}
+
+/// The `metadata.version` in which to encode records. The first batch of a restored cluster sets it, and has partitions too.
+fn batch_version(image: &MetadataImage, records: &[MetadataRecord]) -> MetadataVersion {
+    let level = |record: &MetadataRecord| match record {
+        MetadataRecord::FeatureLevel(one) if one.name == METADATA_VERSION => {
+            Some(MetadataVersion(one.feature_level))
+        }
+        _ => None,
+    };
+    image
+        .finalized_metadata_version()
+        .or_else(|| records.iter().find_map(level))
+        .unwrap_or(MetadataVersion::MINIMUM)
 }
 
 /// The clock used for broker sessions. It is monotonic, because setting the wall clock back by an hour would make every
