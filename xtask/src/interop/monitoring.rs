@@ -45,8 +45,14 @@ pub fn run() -> Result<()> {
         fs::remove_dir_all(&folder)?;
     }
     let mut nodes = Nodes::format(&folder, &[Kind::Barnabas; 3], Voters::Initial, PROPERTIES)?;
+    let backups = folder.join("backups");
+    fs::create_dir_all(&backups)?;
     let mut targets = Vec::new();
     for node in &mut nodes.0 {
+        // Only a node that makes backups has their metrics.
+        node.settings
+            .properties
+            .push(("barnabas.backup.url".to_owned(), format!("file://{}", backups.display())));
         let address = format!("127.0.0.1:{}", free_port());
         node.settings.properties.push(("barnabas.metrics.listener".to_owned(), address.clone()));
         targets.push(address);

@@ -486,7 +486,7 @@ impl Node {
                 | Effect::Serving(_)
                 | Effect::Left => {}
                 Effect::Authenticated { .. } | Effect::FetchKeys { .. } | Effect::Audit(_) => {}
-                Effect::Permissions(_) | Effect::WarnAboutClient { .. } => {}
+                Effect::Permissions(_) | Effect::Metadata(..) | Effect::WarnAboutClient { .. } => {}
                 Effect::Dial { .. } | Effect::Request { .. } | Effect::Plan(_) => {}
                 Effect::Uncache(_) | Effect::WriteBack(_) | Effect::Store(_) => {}
             }
