@@ -1,5 +1,6 @@
 //! Tests of `record` and `layout`: against Kafka's bytes, with random values, and with damaged input.
 
+mod fuzz;
 mod golden;
 
 const PLAIN_MANIFEST: &[u8] = include_bytes!("../../testdata/plain.rsm-manifest");
