@@ -97,6 +97,10 @@ class Cluster:
             raise RuntimeError(f"{line}: {done.stdout}{done.stderr}")
         return done.stdout
 
+    def configs(self, verb: str, kind: str, name: str) -> str:
+        entity = f"--entity-type {kind} --entity-name {name}"
+        return self.run(f"configs --bootstrap-server localhost:{self.port} {verb} {entity}")
+
     def start(self, node: int, *more: str) -> None:
         with (self.folder / f"node-{node}.log").open("a") as log:
             command = [self.binary, "server", str(self.file(node)), *more]
@@ -250,7 +254,7 @@ def prepare(original: Cluster) -> None:
         original.run(f"topics create {topic} --partitions {PARTITIONS}{flags}")
     original.run("users add alice", "alice-secret\n")
     original.run("acls allow alice --producer --topic plain")
-    original.run("configs --alter --entity-type users --entity-name alice --add-config producer_byte_rate=9999999")
+    original.configs("--alter --add-config producer_byte_rate=9999999", "users", "alice")
     until("schema", lambda: original.registry("/subjects/orders-value/versions", {"schema": SCHEMA}))
     ahead = original.consumer("ahead")
     until("commit", lambda: ahead.commit(offsets=[TopicPartition("plain", 0, 10**9)], asynchronous=False))
@@ -341,9 +345,8 @@ def check_new_transaction(new: Cluster) -> None:
 
 
 def describe(cluster: Cluster) -> list[object]:
-    lines = ["acls list", "users list", "configs --describe --entity-type users --entity-name alice"]
-    answers: list[object] = [cluster.run(line) for line in lines]
-    answers += [cluster.run(f"configs --describe --entity-type topics --entity-name {topic}") for topic in TOPICS]
+    answers = [cluster.run("acls list"), cluster.run("users list"), cluster.configs("--describe", "users", "alice")]
+    answers += [cluster.configs("--describe", "topics", topic) for topic in TOPICS]
     return [*answers, until("schema", lambda: cluster.registry("/subjects/orders-value/versions/1"))]
 
 
