@@ -26,7 +26,7 @@ pub struct Copier<'a, S> {
     pub packer: Packer<'a>,
     /// The time of the backup.
     pub time_ms: i64,
-    /// After this monotonic time, each partition gets at most one more fetch. The next backup continues from there.
+    /// After this monotonic time, each partition copies only a little. The next backup continues from there.
     pub deadline_ms: i64,
 }
 
@@ -109,6 +109,7 @@ impl<S: Source> Copier<'_, S> {
         target: i64,
     ) -> Result<Ending> {
         let mut stalls_at_ms = self.source.monotonic_ms() + STALL_TIMEOUT_MS;
+        let mut fetched_bytes = 0;
         loop {
             let offset = progress.offset;
             let waits = offset < target.max(progress.copy.consistent_from);
@@ -127,6 +128,7 @@ impl<S: Source> Copier<'_, S> {
                     continue;
                 }
                 Fetched::Batches { bytes, log_start_offset, high_watermark } => {
+                    fetched_bytes += bytes.len() as u64;
                     progress.copy.start_offset = progress.copy.start_offset.max(log_start_offset);
                     if !self.append(progress, &bytes, high_watermark).await? {
                         return Ok(Ending::Restart);
@@ -137,7 +139,11 @@ impl<S: Source> Copier<'_, S> {
             if progress.offset >= target.max(progress.copy.consistent_from) {
                 return Ok(Ending::CaughtUp);
             } else if progress.offset > offset {
-                if now_ms >= self.deadline_ms && progress.offset >= floor {
+                // A fetch reads only one segment. With one fetch for each backup, a copy of even a small compacted
+                // partition could stay behind the cleaner forever.
+                let is_small = fetched_bytes < self.settings.small_extent_bytes();
+                let overtime_ms = if is_small { self.settings.overtime_ms() } else { 0 };
+                if now_ms >= self.deadline_ms + overtime_ms && progress.offset >= floor {
                     return Ok(Ending::OutOfTime);
                 }
                 stalls_at_ms = now_ms + STALL_TIMEOUT_MS;
