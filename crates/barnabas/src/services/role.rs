@@ -60,8 +60,9 @@ impl Role {
         }
     }
 
-    /// Whether the service has offsets to commit or a group to leave while its node still serves.
+    /// Whether the service has offsets to commit or a group to leave while its node still serves. Backups stop then too,
+    /// or they would report the node's end as a failure.
     pub fn has_orderly_stop(&self) -> bool {
-        !matches!(self, Role::Console(_) | Role::Backup)
+        !matches!(self, Role::Console(_))
     }
 }
