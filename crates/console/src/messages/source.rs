@@ -45,6 +45,12 @@ pub fn refusal(error: Error, topic: &str, right: &str) -> ApiError {
         Some(code @ ErrorCode::UnknownTopicOrPartition) => {
             ApiError::of_code(code, format!("The topic {topic} does not exist."))
         }
+        Some(code @ ErrorCode::KafkaStorageError) if right == "Read" => {
+            let text = format!(
+                "The topic {topic} cannot be read: a disk or the object store fails. See the overview."
+            );
+            ApiError::of_code(code, text)
+        }
         _ => error.into(),
     }
 }

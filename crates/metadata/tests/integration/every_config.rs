@@ -38,6 +38,8 @@ const VALIDATION_CODE: &[&str] = &[
     "configs/group.rs",
     "configs/broker.rs",
     "configs/topic_validation.rs",
+    "configs/tiered_topic.rs",
+    "controller/tiered_storage.rs",
     "configs/validator.rs",
     "server/src/configuration",
 ];

@@ -161,7 +161,9 @@ impl Reader {
             if progress_at.elapsed() > STALL_TIMEOUT
                 && let Some((number, _)) = ranges.iter().find(|(_, range)| range.end != i64::MAX)
             {
-                return Err(ToolExit::error(format!("Partition {number} cannot be read to its end.")));
+                return Err(ToolExit::error(format!(
+                    "Partition {number} cannot be read to its end. To see why, use: barnabas cluster status"
+                )));
             }
         }
         Ok(())

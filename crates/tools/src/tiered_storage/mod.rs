@@ -13,7 +13,7 @@ mod verify;
 
 use std::process::ExitCode;
 
-use object_stores::{Location, Store, TIERING_PREFIX};
+use object_stores::{Location, SUB_KEYS, Store, TIERING_PREFIX};
 
 use crate::options::{CommandLine, Parsed, flag, text};
 use crate::{ToolExit, connecting};
@@ -50,7 +50,10 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 }
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
-    parsed.check_invalid("status", &["verify", "config", "url", "override", "deep"])?;
+    let of_verify = ["verify", "config", "url", "override", "deep"].into_iter().find(|name| parsed.has(name));
+    if let (Some(name), true) = (of_verify, parsed.has("status")) {
+        return Err(ToolExit::error(format!("--{name} is only for: verify")));
+    }
     let topic = parsed.value("topic")?;
     let properties = connecting::record_client_properties(parsed)?;
     connecting::block_on(async {
@@ -68,14 +71,14 @@ fn open_store(parsed: &Parsed) -> Result<Store, ToolExit> {
     let file = parsed.value("config")?.map(connecting::properties_file).transpose();
     let mut properties = file.map_err(connecting::without_java_class)?.unwrap_or_default();
     let overrides = connecting::key_values(&parsed.values("override"), false)?;
-    let is_of_store = |key: &&String| {
-        [TIERING_PREFIX, "remote.log.", "rsm.config.", "config.providers"]
-            .iter()
-            .any(|start| key.starts_with(start))
+    let is_of_store = |key: &str| match key.strip_prefix(TIERING_PREFIX) {
+        Some(sub_key) => SUB_KEYS.contains(&sub_key),
+        None => ["remote.log.", "rsm.config.", "config.providers"].iter().any(|start| key.starts_with(start)),
     };
     if let Some(key) = overrides.keys().find(|key| !is_of_store(key)) {
         return Err(ToolExit::error(format!(
-            "{key} is no setting of the store. They begin with {TIERING_PREFIX}"
+            "{key} is no setting of the store. These are {TIERING_PREFIX} and one of: {}",
+            SUB_KEYS.join(", ")
         )));
     }
     properties.extend(overrides);
@@ -88,7 +91,7 @@ fn open_store(parsed: &Parsed) -> Result<Store, ToolExit> {
             "Name the store: --config FILE with a broker's properties that have barnabas.remote.url, or --url URL.",
         ));
     };
-    for warning in warnings.iter().chain(location.warnings()) {
+    for warning in warnings {
         eprintln!("WARN {warning}");
     }
     Ok(Store::open(&location)?)
