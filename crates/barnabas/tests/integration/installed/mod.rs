@@ -15,4 +15,5 @@ mod service_processes;
 mod starts;
 mod streams;
 mod temporary;
+mod tiered_storage;
 mod user;
