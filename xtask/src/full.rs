@@ -76,6 +76,7 @@ pub const STEPS: &[&str] = &[
     "chaos exactly-once smoke-test --protocol classic",
     "chaos exactly-once rust-streams --minutes 1 --subject kafka",
     "chaos",
+    "chaos --tiered",
     "chaos sick --overload 60",
 ];
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand"
 	"os"
 	"strconv"
 	"strings"
@@ -26,6 +27,10 @@ const (
 	seekEvery      = 5 * time.Second
 	seekBack       = 300
 	membersCount   = 2
+
+	historySeekEvery = 2 * time.Second
+	historyPollMax   = 200
+	historyPause     = 200 * time.Millisecond
 )
 
 var (
@@ -60,7 +65,11 @@ func main() {
 	case "writer":
 		err = write(bootstrap, rest[0], rest[1], number(rest[2]), number(rest[3]), stop)
 	case "reader":
-		err = read(bootstrap, rest[0], number(rest[1]), stop)
+		err = read(bootstrap, rest[0], number(rest[1]), false, stop)
+	case "history-reader":
+		err = read(bootstrap, rest[0], number(rest[1]), true, stop)
+	case "transactions":
+		err = transact(bootstrap, rest[0], rest[1], number(rest[2]), stop)
 	case "group":
 		err = join(bootstrap, rest[0], rest[1], stop)
 	case "committed":
@@ -162,28 +171,39 @@ func tellErrors(fetches kgo.Fetches) {
 	})
 }
 
-func read(bootstrap []string, topic string, partitions int, stop <-chan struct{}) error {
+// read reads all partitions from offset 0, and now and then seeks in one of them. A reader of history seeks to a random
+// offset. It is slow until its input ends, or it would print most of the topic after each seek.
+func read(bootstrap []string, topic string, partitions int, isHistory bool, stop <-chan struct{}) error {
 	offsets, next := map[int32]kgo.Offset{}, map[int32]int64{}
 	for p := int32(0); p < int32(partitions); p++ {
 		offsets[p] = kgo.NewOffset().At(0)
 		next[p] = 0
 		say("S\t%d\t%d\t0", now(), p)
 	}
-	client, err := connect(bootstrap, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}),
-		kgo.ConsumeResetOffset(kgo.NoResetOffset()))
+	interval, pollMax := seekEvery, 0
+	var options []kgo.Opt
+	if isHistory {
+		interval, pollMax = historySeekEvery, historyPollMax
+		options = append(options, kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxPartitionBytes(64<<10))
+	}
+	// Without its markers, a partition with transactions would never seem to be read to its end.
+	client, err := connect(bootstrap, append(options, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: offsets}),
+		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.KeepControlRecords())...)
 	if err != nil {
 		return err
 	}
 	defer client.Close()
 	var ends map[int32]int64
-	seek := time.Now().Add(seekEvery)
+	seek := time.Now().Add(interval)
 	for turn := int32(0); ; turn++ {
 		ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
-		fetches := client.PollFetches(ctx)
+		fetches := client.PollRecords(ctx, pollMax)
 		cancel()
 		tellErrors(fetches)
 		fetches.EachRecord(func(r *kgo.Record) {
-			tell(r)
+			if !r.Attrs.IsControl() {
+				tell(r)
+			}
 			next[r.Partition] = r.Offset + 1
 		})
 		flush()
@@ -196,10 +216,16 @@ func read(bootstrap []string, topic string, partitions int, stop <-chan struct{}
 				return nil
 			}
 		default:
+			if isHistory {
+				time.Sleep(historyPause)
+			}
 			if time.Now().After(seek) {
-				seek = time.Now().Add(seekEvery)
+				seek = time.Now().Add(interval)
 				p := turn % int32(partitions)
 				next[p] = max(0, next[p]-seekBack)
+				if isHistory {
+					next[p] = rand.Int63n(endOffsets(client, topic)[p] + 1)
+				}
 				client.SetOffsets(map[string]map[int32]kgo.EpochOffset{topic: {p: {Epoch: -1, Offset: next[p]}}})
 				say("S\t%d\t%d\t%d", now(), p, next[p])
 			}

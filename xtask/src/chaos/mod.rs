@@ -19,6 +19,7 @@ use clap::{Args, Subcommand};
     args_conflicts_with_subcommands = true,
     after_help = "Examples:
   cargo xtask chaos --seed 2 --minutes 1 --faults kill,cut
+  cargo xtask chaos --tiered --minutes 2
   cargo xtask chaos exactly-once copy --minutes 1
   cargo xtask chaos connectors -- --minutes 1 postgres"
 )]

@@ -4,12 +4,12 @@ pub mod connect_rest;
 pub mod connector_programs;
 pub mod install;
 pub mod launch;
+pub mod log_files;
 pub mod node_log;
 pub mod probe;
 pub mod process;
 pub mod program;
 pub mod quorum_nodes;
-#[allow(dead_code)]
 pub mod s3;
 pub mod shell;
 pub mod subject;

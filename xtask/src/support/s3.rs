@@ -61,6 +61,17 @@ impl S3Server {
         format!("http://{}", self.place.address)
     }
 
+    /// The properties with which a node of Barnabas keeps its remote data in the bucket.
+    pub fn node_properties(&self) -> Vec<(&'static str, String)> {
+        vec![
+            ("barnabas.remote.url", format!("s3://{BUCKET}/cluster")),
+            ("barnabas.remote.endpoint", self.endpoint()),
+            ("barnabas.remote.region", REGION.to_owned()),
+            ("barnabas.remote.access.key.id", ACCESS_KEY.to_owned()),
+            ("barnabas.remote.secret.access.key", SECRET_KEY.to_owned()),
+        ]
+    }
+
     /// Kills the server if it runs, and starts it with the same address and data. Does not wait until it is ready.
     pub fn restart(&mut self) -> Result<()> {
         self.process.kill();
@@ -80,6 +91,16 @@ impl S3Server {
             bail!("MinIO does not respond after {} s; see {}", READY_TIMEOUT.as_secs(), log.display());
         }
         Ok(())
+    }
+
+    /// The number of S3 requests since the server's start.
+    pub fn requests_served(&self) -> Result<u64> {
+        let metrics = self.request("GET", "/minio/metrics/v3/api/requests")?;
+        let mut total = 0;
+        for line in metrics.lines().filter(|line| line.starts_with("minio_api_requests_total{")) {
+            total += line.rsplit(' ').next().unwrap_or_default().parse::<f64>()? as u64;
+        }
+        Ok(total)
     }
 
     /// Sends a signed request without a body, and returns the body of the response.

@@ -11,8 +11,10 @@ use super::disk::SmallDisk;
 use super::faults::Kind;
 use super::network::Network;
 use super::node::{Node, Shape, bootstrap};
+use super::tiering;
 use super::workload::{ClientSetup, Programs};
 use crate::support::install::quietly;
+use crate::support::s3::S3Server;
 
 /// How long the cluster takes to notice that a node has gone down or come back.
 const NOTICED: Duration = Duration::from_millis(700);
@@ -20,6 +22,7 @@ const STOP_LIMIT: Duration = Duration::from_secs(30);
 
 pub struct Cluster {
     pub nodes: Vec<Node>,
+    store: Option<S3Server>,
     pub network: Network,
     pub disk: SmallDisk,
     pub timeline: Timeline,
@@ -33,15 +36,16 @@ impl Cluster {
         let disk_folder = folder.join("small-disk");
         let disk = SmallDisk::mount(disk_folder.clone(), disk_mib)?;
         let network = Network::build(shape.nodes, &disk_folder, shape.shaped)?;
+        let store = shape.is_tiered.then(|| tiering::start_store(folder, &network)).transpose()?;
         let mut nodes = Vec::new();
         for id in 1..=shape.nodes {
             let own = folder.join(format!("node-{id}"));
             let data = if id == shape.nodes { disk_folder.join("data") } else { own.join("data") };
-            nodes.push(Node::format(id, own, data, shape)?);
+            nodes.push(Node::format(id, own, data, shape, store.as_ref())?);
         }
         let timeline = Timeline { start: Instant::now(), start_ms: now_ms(), entries: Vec::new() };
         let binary = shape.binary.clone();
-        let mut cluster = Cluster { nodes, network, disk, timeline, binary, heal_limit };
+        let mut cluster = Cluster { nodes, store, network, disk, timeline, binary, heal_limit };
         for id in 1..=shape.nodes {
             cluster.start(id)?;
         }
@@ -50,6 +54,10 @@ impl Cluster {
 
     pub fn node(&mut self, id: usize) -> Result<&mut Node> {
         self.nodes.get_mut(id.wrapping_sub(1)).with_context(|| format!("there is no node {id}"))
+    }
+
+    pub fn store(&mut self) -> Result<&mut S3Server> {
+        self.store.as_mut().context("only a run with --tiered has a store")
     }
 
     /// The node whose disk can be filled.
@@ -68,7 +76,7 @@ impl Cluster {
         folder: &'a Path,
         bootstrap: &'a str,
     ) -> ClientSetup<'a> {
-        ClientSetup { network: &self.network, programs, folder, bootstrap }
+        ClientSetup { network: &self.network, programs, folder, bootstrap, is_tiered: self.store.is_some() }
     }
 
     pub fn bootstrap(&self) -> String {

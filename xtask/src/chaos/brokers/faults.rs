@@ -13,6 +13,7 @@ use super::cluster::{Cluster, now_ms};
 use super::disk::Saturation;
 use super::moves::Move;
 use super::network::{Direction, LinkEnd};
+use super::tiering;
 use crate::chaos::hangs::Hang;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
@@ -37,6 +38,12 @@ pub enum Kind {
     Rolling,
     /// Reassign a partition to other nodes, and to three nodes again after a while
     Move,
+    /// With --tiered: kill the S3 server, and start it after a while
+    StoreKill,
+    /// With --tiered: suspend the S3 server for a while
+    StorePause,
+    /// With --tiered: kill a node, and start it with an empty data disk
+    Replace,
 }
 
 impl Kind {
@@ -52,15 +59,24 @@ impl Kind {
         Kind::Rolling,
         Kind::Move,
     ];
+    /// The further kinds of a run with tiered storage.
+    pub const TIERED: &[Kind] = &[Kind::StoreKill, Kind::StorePause, Kind::Replace];
+
+    fn is_of_store(self) -> bool {
+        matches!(self, Kind::StoreKill | Kind::StorePause)
+    }
 
     /// Whether the fault makes its node unreachable.
     fn is_hard(self) -> bool {
-        matches!(self, Kind::Kill | Kind::Pause | Kind::Stall | Kind::Cut | Kind::Disk | Kind::Rolling)
+        matches!(
+            self,
+            Kind::Kill | Kind::Pause | Kind::Stall | Kind::Cut | Kind::Disk | Kind::Rolling | Kind::Replace
+        )
     }
 
     /// True if this kind of fault can never make a live broker appear dead.
     pub fn leaves_brokers_alone(self) -> bool {
-        matches!(self, Kind::Clock | Kind::Saturate | Kind::Move)
+        matches!(self, Kind::Clock | Kind::Saturate | Kind::Move) || self.is_of_store()
     }
 }
 
@@ -75,6 +91,8 @@ enum Undo {
     SetClock,
     StopWriters(Saturation),
     MoveBack(Move),
+    RestoreStore,
+    WaitUntilInSync,
     /// The fault has already been undone, so all that remains is to close its entry in the timeline.
     Nothing,
 }
@@ -153,6 +171,11 @@ impl FaultInjector {
         while let Some(at) =
             self.active.iter().position(is_soon).or_else(|| self.active.iter().position(is_over))
         {
+            // A node with an empty disk needs the store to catch up, so a fault of the store ends first.
+            let at = match self.active.iter().position(|one| one.kind.is_of_store()) {
+                Some(store) if self.active[at].kind == Kind::Replace => store,
+                _ => at,
+            };
             // While hard faults keep nodes unreachable, the cluster may be unable to accept the reassignment that ends
             // this move. In that case try once and retry later, instead of blocking here.
             let others_wait = self.active.iter().any(|one| one.kind.is_hard());
@@ -180,16 +203,19 @@ impl FaultInjector {
         let kind = self.deck[self.random.below(self.deck.len() as u64) as usize];
         let node = match kind {
             Kind::Disk => cluster.small_disk(),
-            // a partition reassignment affects the whole cluster, which is recorded as node 0
-            Kind::Move => 0,
+            // these affect the whole cluster, which is recorded as node 0
+            Kind::Move | Kind::StoreKill | Kind::StorePause => 0,
             _ => 1 + self.random.below(cluster.nodes.len() as u64) as usize,
         };
         let away = self.active.iter().filter(|one| one.kind.is_hard()).count();
         let busy =
             |one: &Active| one.node == node && (one.kind == kind || one.kind.is_hard() && kind.is_hard());
+        let is_store_away = self.active.iter().any(|one| one.kind.is_of_store());
+        let is_replacing = self.active.iter().any(|one| one.kind == Kind::Replace);
         let is_allowed = match kind {
-            Kind::Rolling => away == 0,
-            _ => !kind.is_hard() || away < self.plan.away_max,
+            Kind::Rolling | Kind::Replace => away == 0 && !is_store_away,
+            Kind::StoreKill | Kind::StorePause => !is_store_away,
+            _ => !kind.is_hard() || away < self.plan.away_max && !is_replacing,
         };
         if !is_allowed || self.active.iter().any(busy) {
             return Ok(());
@@ -210,6 +236,8 @@ impl FaultInjector {
             Kind::Disk => self.fill(cluster, node),
             Kind::Clock => self.jump(cluster, node),
             Kind::Saturate => self.saturate(cluster, node),
+            Kind::StoreKill | Kind::StorePause => self.interrupt_store(cluster, kind),
+            Kind::Replace => self.replace(cluster, node),
         };
         let active = begun.with_context(|| format!("could not begin {kind:?} on node {node}"))?;
         // Nodes may notice the fault before its entry is added to the timeline, so backdate the entry.
@@ -318,6 +346,28 @@ impl FaultInjector {
         Ok(Some(self.active(cluster, (Kind::Move, 0), length, &text, end)))
     }
 
+    fn interrupt_store(&mut self, cluster: &mut Cluster, kind: Kind) -> Result<Active> {
+        let length = self.length();
+        tiering::begin_store_fault(cluster.store()?, kind)?;
+        Ok(self.active(cluster, (kind, 0), length, "the store is away", Undo::RestoreStore))
+    }
+
+    /// Other faults may begin while the node catches up, but no hard ones.
+    fn replace(&mut self, cluster: &mut Cluster, node: usize) -> Result<Active> {
+        let length = self.length();
+        // Until all replicas are in sync, this disk may have the only copy of a record.
+        cluster.heal()?;
+        cluster.node(node)?.replace_disk()?;
+        cluster.start(node)?;
+        Ok(self.active(
+            cluster,
+            (Kind::Replace, node),
+            length,
+            "empty disk, left alone",
+            Undo::WaitUntilInSync,
+        ))
+    }
+
     fn saturate(&mut self, cluster: &mut Cluster, node: usize) -> Result<Active> {
         let length = self.length();
         let saturation = Saturation::start(&cluster.node(node)?.folder)?;
@@ -349,6 +399,8 @@ fn end(over: Active, cluster: &mut Cluster) -> Result<()> {
         // only free the space: the node must carry on without a restart
         Undo::FreeDisk => cluster.disk.free()?,
         Undo::MoveBack(back) => back.insist(cluster)?,
+        Undo::RestoreStore => tiering::end_store_fault(cluster.store()?, over.kind)?,
+        Undo::WaitUntilInSync => drop(cluster.heal()?),
         Undo::Nothing => {}
     }
     cluster.timeline.end(over.at);

@@ -15,6 +15,8 @@ mod moves;
 mod network;
 mod node;
 mod replicas;
+mod tiering;
+mod transactions;
 mod workload;
 
 use std::collections::BTreeMap;
@@ -33,7 +35,7 @@ use checker::Checker;
 use cluster::{Cluster, now_ms};
 use faults::{FaultInjector, FaultPlan, Kind};
 use node::Shape;
-use workload::{Client, Programs, THROTTLED_WRITER, TOPICS, Workload};
+use workload::{Client, Programs, THROTTLED_WRITER, Workload};
 
 const END_LIMIT: Duration = Duration::from_secs(120);
 /// Time before the first fault, so that all nodes and clients are connected.
@@ -57,6 +59,9 @@ pub struct BrokerChaos {
     /// Only inject these kinds of faults
     #[arg(long, value_enum, value_delimiter = ',')]
     faults: Vec<Kind>,
+    /// Keep nearly all records in an S3 server, which gets faults too; adds transactions and replaced disks
+    #[arg(long)]
+    tiered: bool,
     /// broker.session.timeout.ms
     #[arg(long, default_value_t = 9000)]
     session: u64,
@@ -92,6 +97,9 @@ impl BrokerChaos {
         if let (Some(tag), Some(disk)) = (&self.sweep, &self.sweep_disk) {
             return network::guard(tag, disk);
         }
+        if !self.tiered && self.faults.iter().any(|kind| Kind::TIERED.contains(kind)) {
+            bail!("the faults store-kill, store-pause and replace need --tiered");
+        }
         let seed = self.seed.unwrap_or(now_ms() as u64 % 1_000_000);
         let folder = root().join(&self.folder).join(format!("seed-{seed}"));
         if folder.exists() {
@@ -119,6 +127,7 @@ impl BrokerChaos {
             shards: self.shards.unwrap_or(drawn),
             session_ms: self.session,
             shaped: self.kinds().contains(&Kind::Link),
+            is_tiered: self.tiered,
         };
         println!("chaos: {} shard(s) a node, sessions of {} ms", shape.shards, shape.session_ms);
         let disk_mib = DISK_MIB + (self.minutes * DISK_MIB_A_MINUTE) as u64;
@@ -137,7 +146,10 @@ impl BrokerChaos {
     }
 
     fn kinds(&self) -> Vec<Kind> {
-        if self.faults.is_empty() { Kind::ALL.to_vec() } else { self.faults.clone() }
+        if !self.faults.is_empty() {
+            return self.faults.clone();
+        }
+        [Kind::ALL, if self.tiered { Kind::TIERED } else { &[] }].concat()
     }
 
     /// Returns the binary that `BARNABAS_BINARY` points to, if that variable is set. Otherwise builds a binary whose
@@ -168,13 +180,15 @@ impl BrokerChaos {
         programs: &Programs,
         folder: &Path,
     ) -> Result<()> {
-        create_topics(cluster)?;
+        create_topics(cluster, self.tiered)?;
         let bootstrap = cluster.bootstrap();
         cluster.heal()?;
         alter_quota(cluster, ["--add-config", QUOTA])?;
         let ready_ms = now_ms();
         let mut workload = cluster.place(programs, folder, &bootstrap).workload()?;
         std::thread::sleep(CALM);
+        let outages =
+            if self.tiered { tiering::interrupt_store(cluster, &workload.writers)? } else { Vec::new() };
         let away_max = self.away.unwrap_or((cluster.nodes.len() - 1) / 2);
         let plan = FaultPlan {
             kinds: self.kinds(),
@@ -192,7 +206,14 @@ impl BrokerChaos {
         workload::end(&mut workload.writers, END_LIMIT)?;
         workload::end(&mut workload.readers, END_LIMIT)?;
         workload::end(&mut workload.groups, END_LIMIT)?;
+        for client in workload.transactional.chunks_mut(1) {
+            workload::end(client, END_LIMIT)?;
+        }
+        if self.tiered {
+            tiering::wait_until_all_is_remote(cluster)?;
+        }
         let place = cluster.place(programs, folder, &bootstrap);
+        let last_transactions = self.tiered.then(|| place.read_transactions(END_LIMIT)).transpose()?;
         let last_readers = place.read_all(END_LIMIT)?;
         let committed = place.committed(END_LIMIT)?;
         let over_ms = now_ms();
@@ -206,6 +227,10 @@ impl BrokerChaos {
             fencings.false_alarms.len()
         );
         let mut checker = check(&workload, &last_readers, &committed, cluster)?;
+        if let Some(last_reader) = &last_transactions {
+            transactions::check(&mut checker, &workload.transactional, last_reader)?;
+        }
+        tiering::check_writers_continue(&mut checker, &workload.writers, &outages)?;
         fencings.false_alarms.into_iter().for_each(|line| checker.violation("false alarm", line));
         println!("faults: {}", fault_counts(&faults));
         match replicas::compare(cluster) {
@@ -235,15 +260,17 @@ fn fault_counts(faults: &BTreeMap<Kind, usize>) -> String {
 }
 
 /// Creates the topics. Retries, because the brokers may still be connecting to each other.
-fn create_topics(cluster: &mut Cluster) -> Result<()> {
-    for (topic, partitions) in TOPICS {
+fn create_topics(cluster: &mut Cluster, is_tiered: bool) -> Result<()> {
+    let configs = if is_tiered { tiering::TOPIC_CONFIGS } else { &[] };
+    let configs: Vec<&str> = configs.iter().flat_map(|config| ["--config", config]).collect();
+    for (topic, partitions) in workload::topics(is_tiered) {
         let count = partitions.to_string();
         let bootstrap = cluster.bootstrap();
         let arguments =
             ["kafka-topics", "--bootstrap-server", &bootstrap, "--create", "--if-not-exists", "--topic"];
         let topic_arguments = [topic, "--partitions", &count, "--replication-factor", "3"];
         let deadline = Instant::now() + END_LIMIT;
-        while let Err(error) = cluster.tool(&[&arguments[..], &topic_arguments[..]].concat()) {
+        while let Err(error) = cluster.tool(&[&arguments[..], &topic_arguments[..], &configs].concat()) {
             cluster.check()?;
             if Instant::now() > deadline {
                 return Err(error.context(format!("topic {topic} could not be created")));

@@ -109,6 +109,11 @@ impl Network {
         command
     }
 
+    /// The words before a command line that run it as `inside` does.
+    pub fn launcher(&self, end: LinkEnd) -> Vec<String> {
+        ["ip", "netns", "exec", &self.namespace(end)].map(str::to_owned).to_vec()
+    }
+
     /// Drops the packets between a node and the others.
     pub fn cut(&self, node: LinkEnd, others: &[LinkEnd], direction: Direction) -> Result<()> {
         let them: Vec<String> = others.iter().map(|end| address(*end)).collect();

@@ -10,8 +10,10 @@ use anyhow::{Context, Result, bail};
 use rustix::process::Signal;
 
 use super::network::{Network, address};
+use super::tiering;
 use crate::support::launch;
 use crate::support::process::Process;
+use crate::support::s3::S3Server;
 
 const CLUSTER_ID: &str = "QmFybmFiYXMgY2hhb3MgMQ";
 const BROKER_PORT: u16 = 9092;
@@ -25,6 +27,7 @@ pub struct Shape {
     pub session_ms: u64,
     /// Whether the run can add delay and packet loss to network links.
     pub shaped: bool,
+    pub is_tiered: bool,
 }
 
 pub struct Node {
@@ -42,21 +45,39 @@ pub fn bootstrap(nodes: usize) -> String {
 
 impl Node {
     /// Formats a node that keeps its data in `data`, without starting it.
-    pub fn format(id: usize, folder: PathBuf, data: PathBuf, shape: &Shape) -> Result<Node> {
+    pub fn format(
+        id: usize,
+        folder: PathBuf,
+        data: PathBuf,
+        shape: &Shape,
+        store: Option<&S3Server>,
+    ) -> Result<Node> {
         fs::create_dir_all(&folder)?;
         fs::create_dir_all(&data)?;
         let node = Node { id, folder, data, binary: shape.binary.clone(), running: None };
-        fs::write(node.properties(), node.settings(shape))?;
+        let tiering = store.map(|store| tiering::node_properties(store, &node.folder));
+        fs::write(node.properties(), node.settings(shape) + &tiering.unwrap_or_default())?;
         fs::write(node.clock(), "0")?;
         let voters = (1..=shape.nodes).map(|id| {
             // each voter needs a directory id, and any id will do
             format!("{id}@{}:{CONTROLLER_PORT}:AAAAAAAAAAAAAAAAAAAA{id}Q", address(id))
         });
         let voters = voters.collect::<Vec<_>>().join(",");
-        let mut command = Command::new(&node.binary);
-        command.arg("kafka-storage");
-        launch::format(command, CLUSTER_ID, &node.properties(), &["--initial-controllers", &voters])?;
+        node.format_directories(&["--initial-controllers", &voters])?;
         Ok(node)
+    }
+
+    fn format_directories(&self, options: &[&str]) -> Result<()> {
+        let mut command = Command::new(&self.binary);
+        command.arg("kafka-storage");
+        launch::format(command, CLUSTER_ID, &self.properties(), options)
+    }
+
+    /// Kills the node, and gives it an empty data directory. Its metadata log must be elsewhere.
+    pub fn replace_disk(&mut self) -> Result<()> {
+        self.kill();
+        fs::remove_dir_all(&self.data)?;
+        self.format_directories(&["--ignore-formatted", "--no-initial-controllers"])
     }
 
     fn settings(&self, shape: &Shape) -> String {

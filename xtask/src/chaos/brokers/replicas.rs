@@ -8,6 +8,7 @@ use anyhow::{Context, Result, bail};
 
 use super::cluster::Cluster;
 use super::workload::TOPICS;
+use crate::support::log_files;
 
 /// Number of partitions and bytes that are equal in all replicas.
 pub struct Equal {
@@ -43,8 +44,8 @@ pub fn compare(cluster: &Cluster) -> Result<Equal> {
 
 fn is_partition(name: &str) -> bool {
     let topic = name.rsplit_once('-').map(|(topic, _)| topic);
-    topic
-        .is_some_and(|topic| topic == "__consumer_offsets" || TOPICS.iter().any(|(known, _)| *known == topic))
+    let internal = ["__consumer_offsets", "__remote_log_metadata"];
+    topic.is_some_and(|topic| internal.contains(&topic) || TOPICS.iter().any(|(known, _)| *known == topic))
 }
 
 fn compare_one(partition: &str, folders: &[PathBuf]) -> Result<u64> {
@@ -68,13 +69,8 @@ fn compare_one(partition: &str, folders: &[PathBuf]) -> Result<u64> {
 
 /// The bytes of all segments in order. Replicas may begin their segments at different offsets.
 fn whole_log(folder: &Path) -> Result<Vec<u8>> {
-    let mut segments: Vec<PathBuf> = fs::read_dir(folder)?
-        .filter_map(|entry| Some(entry.ok()?.path()))
-        .filter(|path| path.extension().is_some_and(|known| known == "log"))
-        .collect();
-    segments.sort();
     let mut all = Vec::new();
-    for segment in segments {
+    for segment in log_files::segments(folder)? {
         all.extend(fs::read(&segment).with_context(|| segment.display().to_string())?);
     }
     Ok(all)

@@ -15,6 +15,15 @@ use crate::support::shell::{build_as_tests, cargo, root};
 
 /// The name and partition count of each topic.
 pub const TOPICS: &[(&str, usize)] = &[("letters", 6), ("orders", 3), ("single", 1)];
+/// The topic with transactions, which only a run with tiered storage has.
+const TRANSACTIONAL_TOPIC: (&str, usize) = ("payments", 2);
+/// Two writers, so that their transactions interleave.
+const TRANSACTIONAL_WRITERS: [&str; 2] = ["first-payer", "second-payer"];
+
+/// All topics of a run.
+pub fn topics(is_tiered: bool) -> impl Iterator<Item = (&'static str, usize)> {
+    TOPICS.iter().copied().chain(is_tiered.then_some(TRANSACTIONAL_TOPIC))
+}
 
 /// The writer that exceeds its quota. Its name is also its client id.
 pub const THROTTLED_WRITER: &str = "throttled-writer";
@@ -108,10 +117,13 @@ pub struct Client {
 }
 
 /// All client programs of a run.
+#[derive(Default)]
 pub struct Workload {
     pub writers: Vec<Client>,
     pub readers: Vec<Client>,
     pub groups: Vec<Client>,
+    /// The writers of the topic with transactions, and then its reader.
+    pub transactional: Vec<Client>,
 }
 
 /// The values that a client program needs to start.
@@ -120,10 +132,17 @@ pub struct ClientSetup<'a> {
     pub programs: &'a Programs,
     pub folder: &'a Path,
     pub bootstrap: &'a str,
+    pub is_tiered: bool,
 }
 
 impl ClientSetup<'_> {
-    fn start(&self, name: &str, language: Language, topic: usize, arguments: &[&str]) -> Result<Client> {
+    fn start(
+        &self,
+        name: &str,
+        language: Language,
+        topic: &'static str,
+        arguments: &[&str],
+    ) -> Result<Client> {
         let path = self.folder.join(format!("{name}.txt"));
         let mut command = self.programs.command(language, self.network);
         command
@@ -133,38 +152,61 @@ impl ClientSetup<'_> {
             .stdout(File::create(&path)?)
             .stderr(File::create(self.folder.join(format!("{name}.err")))?);
         let process = Process::spawn(name, &mut command)?;
-        Ok(Client { name: name.to_owned(), topic: TOPICS[topic].0, output: path, process })
+        Ok(Client { name: name.to_owned(), topic, output: path, process })
     }
 
     pub fn workload(&self) -> Result<Workload> {
-        let mut all = Workload { writers: Vec::new(), readers: Vec::new(), groups: Vec::new() };
+        let mut all = Workload::default();
         for (name, language, at, rate) in WRITERS {
             let (topic, partitions) = TOPICS[*at];
             let arguments = ["writer", name, topic, &partitions.to_string(), &rate.to_string()];
-            all.writers.push(self.start(name, *language, *at, &arguments)?);
+            all.writers.push(self.start(name, *language, topic, &arguments)?);
         }
         for (name, language, at) in READERS {
             let (topic, partitions) = TOPICS[*at];
             all.readers.push(self.start(
                 name,
                 *language,
-                *at,
+                topic,
                 &["reader", topic, &partitions.to_string()],
             )?);
         }
         for (name, language, at) in GROUPS {
             let command = if [MIXED_GROUP, CONSUMER_GROUP].contains(name) { name } else { "group" };
-            all.groups.push(self.start(name, *language, *at, &[command, name, TOPICS[*at].0])?);
+            all.groups.push(self.start(name, *language, TOPICS[*at].0, &[command, name, TOPICS[*at].0])?);
+        }
+        if self.is_tiered {
+            for &topic in TOPICS {
+                all.readers.push(self.history_reader("history-reader", topic)?);
+            }
+            let (topic, partitions) = TRANSACTIONAL_TOPIC;
+            for name in TRANSACTIONAL_WRITERS {
+                let arguments = ["transactions", name, topic, &partitions.to_string()];
+                all.transactional.push(self.start(name, Language::Go, topic, &arguments)?);
+            }
+            all.transactional.push(self.history_reader("history-reader", TRANSACTIONAL_TOPIC)?);
         }
         Ok(all)
+    }
+
+    fn history_reader(&self, name: &str, (topic, partitions): (&'static str, usize)) -> Result<Client> {
+        let arguments = ["history-reader", topic, &partitions.to_string()];
+        self.start(&format!("{name}-{topic}"), Language::Go, topic, &arguments)
+    }
+
+    /// Reads the committed records of the topic with transactions, after its writers have stopped.
+    pub fn read_transactions(&self, limit: Duration) -> Result<Client> {
+        let mut reader = self.history_reader("last-reader", TRANSACTIONAL_TOPIC)?;
+        end(std::slice::from_mut(&mut reader), limit)?;
+        Ok(reader)
     }
 
     /// Reads every topic from beginning to end after the writers have stopped.
     pub fn read_all(&self, limit: Duration) -> Result<Vec<Client>> {
         let mut all = Vec::new();
-        for (at, (topic, partitions)) in TOPICS.iter().enumerate() {
+        for (topic, partitions) in TOPICS {
             let arguments = ["reader", topic, &partitions.to_string()];
-            all.push(self.start(&format!("last-reader-{topic}"), Language::Go, at, &arguments)?);
+            all.push(self.start(&format!("last-reader-{topic}"), Language::Go, topic, &arguments)?);
         }
         end(&mut all, limit)?;
         Ok(all)
@@ -175,7 +217,12 @@ impl ClientSetup<'_> {
     pub fn committed(&self, limit: Duration) -> Result<Vec<Client>> {
         let mut all = Vec::new();
         for (group, _, at) in GROUPS {
-            all.push(self.start(&format!("{group}-end"), Language::Go, *at, &["committed", group])?);
+            all.push(self.start(
+                &format!("{group}-end"),
+                Language::Go,
+                TOPICS[*at].0,
+                &["committed", group],
+            )?);
         }
         end(&mut all, limit)?;
         Ok(all)
@@ -185,7 +232,8 @@ impl ClientSetup<'_> {
 impl Workload {
     /// Returns an error if a client program has exited unexpectedly.
     pub fn check(&mut self) -> Result<()> {
-        for client in self.writers.iter_mut().chain(&mut self.readers).chain(&mut self.groups) {
+        let all = [&mut self.writers, &mut self.readers, &mut self.groups, &mut self.transactional];
+        for client in all.into_iter().flatten() {
             if let Some(status) = client.process.has_ended()? {
                 bail!(
                     "{} ended by itself with {status}; see {}",
