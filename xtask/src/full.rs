@@ -41,6 +41,7 @@ pub const STEPS: &[&str] = &[
     "interop quotas",
     "bench client",
     "bench queues",
+    "bench tiering",
     "chaos queues",
     "chaos torture",
     "chaos services",

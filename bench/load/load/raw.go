@@ -287,8 +287,14 @@ func fetched(answer []byte) (int64, int, error) {
 	if err := kerr.ErrorForCode(part.ErrorCode); err != nil {
 		return 0, 0, err
 	}
-	records, next := part.RecordBatches, int64(0)
-	for at := 0; at+61 <= len(records); {
+	next, _ := completeBatches(part.RecordBatches)
+	return next, len(part.RecordBatches), nil
+}
+
+// completeBatches returns the offset after the last complete batch, and the size of the complete batches in bytes.
+func completeBatches(records []byte) (int64, int) {
+	next, at := int64(0), 0
+	for at+61 <= len(records) {
 		size := int(binary.BigEndian.Uint32(records[at+8:])) + 12
 		if at+size > len(records) {
 			break
@@ -296,7 +302,7 @@ func fetched(answer []byte) (int64, int, error) {
 		next = int64(binary.BigEndian.Uint64(records[at:])) + int64(binary.BigEndian.Uint32(records[at+23:])) + 1
 		at += size
 	}
-	return next, len(records), nil
+	return next, at
 }
 
 // untilTopicID returns a function that produces one record over a new connection. The topic must exist, or the broker

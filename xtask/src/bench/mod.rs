@@ -50,6 +50,8 @@ enum Command {
     Services(services::ServicesBench),
     /// Compare Streams for Rust with Kafka Streams on the JVM: processor time, memory, restoring, first output
     Streams(streams::StreamsBench),
+    /// Compare tiered storage with Apache Kafka's: uploads, remote reads, memory, and replacing a broker
+    Tiering(broker::TieringBench),
 }
 
 impl Bench {
@@ -65,6 +67,7 @@ impl Bench {
             Some(Command::Queues(command)) => command.run(),
             Some(Command::Services(command)) => command.run(),
             Some(Command::Streams(command)) => command.run(),
+            Some(Command::Tiering(command)) => command.run(),
         }
     }
 }

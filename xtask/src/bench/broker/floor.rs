@@ -10,6 +10,7 @@ use anyhow::{Result, bail};
 use testkit::free_port;
 
 use super::run::{Bench, processors};
+use crate::support::install;
 use crate::support::process::Process;
 use crate::support::subject::cpu_seconds;
 
@@ -35,7 +36,7 @@ impl Floor {
         let mut command = Command::new("taskset");
         command
             .args(["-c", &processors(1)])
-            .arg(&bench.floor)
+            .arg(install::rust("bench/floor", "bench-floor")?)
             .args([what, &address])
             .arg(bench.floor_file()?)
             .args(more);

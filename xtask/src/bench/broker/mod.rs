@@ -10,6 +10,7 @@ mod memory;
 mod report;
 mod run;
 mod secure;
+mod tiering;
 mod transactions;
 
 use std::fs;
@@ -25,6 +26,7 @@ use loads::LOADS;
 use memory::Filler;
 use report::Sample;
 use run::{Bench, Sizes};
+pub use tiering::TieringBench;
 
 /// The system on which a figure was measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -108,7 +110,6 @@ impl BrokerBench {
         }
         let bench = Bench {
             load_client: install::go("bench/load", "load")?,
-            floor: install::rust("bench/floor", "bench-floor")?,
             sizes: Sizes::new(self.quick, self.recovery_gib, self.cleaning_gib),
             shards: self.shards,
             folder: folder.clone(),

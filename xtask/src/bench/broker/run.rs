@@ -102,7 +102,6 @@ impl Seen {
 
 pub struct Bench {
     pub load_client: PathBuf,
-    pub floor: PathBuf,
     pub sizes: Sizes,
     pub shards: usize,
     pub folder: PathBuf,
@@ -182,7 +181,7 @@ pub fn processors(count: usize) -> String {
 }
 
 /// The processor that the load generator is pinned to: the last one.
-fn client_processor() -> String {
+pub fn client_processor() -> String {
     let count = std::thread::available_parallelism().map_or(1, usize::from);
     (count - 1).to_string()
 }
