@@ -22,12 +22,14 @@ const PROPERTIES: &[(&str, &str)] = &[
     ("default.replication.factor", "3"),
     ("offsets.topic.replication.factor", "3"),
     ("offsets.topic.num.partitions", "3"),
+    ("rlmm.config.remote.log.metadata.topic.num.partitions", "3"),
     ("group.initial.rebalance.delay.ms", "0"),
 ];
 /// Commands that leave the group `readers` with a lag of 600 records, spread over partitions with different leaders.
 const WORKLOAD: &[&str] = &[
     "kafka-topics --create --topic strict --partitions 3 --config min.insync.replicas=3",
     "kafka-topics --create --topic alone --replica-assignment 3",
+    "kafka-topics --create --topic tiered --config remote.storage.enable=true",
     "kafka-producer-perf-test --topic strict --num-records 1000 --record-size 1000 --throughput -1",
     "kafka-consumer-groups --reset-offsets --group readers --topic strict --to-earliest --execute",
     "kafka-console-consumer --topic strict --group readers --max-messages 400",
@@ -45,10 +47,21 @@ pub fn run() -> Result<()> {
         fs::remove_dir_all(&folder)?;
     }
     let mut nodes = Nodes::format(&folder, &[Kind::Barnabas; 3], Voters::Initial, PROPERTIES)?;
+    // Only a node with a tiered topic has the metrics of tiered storage.
+    let bucket = folder.join("bucket");
+    fs::create_dir_all(&bucket)?;
     let mut targets = Vec::new();
     for node in &mut nodes.0 {
         let address = format!("127.0.0.1:{}", free_port());
         node.settings.properties.push(("barnabas.metrics.listener".to_owned(), address.clone()));
+        node.settings
+            .properties
+            .push(("barnabas.remote.url".to_owned(), format!("file://{}", bucket.display())));
+        if targets.is_empty() {
+            // The metrics of services exist only on a node that runs one.
+            let console = format!("127.0.0.1:{}", free_port());
+            node.settings.properties.push(("barnabas.console.listener".to_owned(), console));
+        }
         targets.push(address);
         node.start()?;
     }
