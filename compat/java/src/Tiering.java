@@ -176,8 +176,6 @@ public class Tiering {
             swapped.put(topic.partition(0), List.of(deleter, uploader));
         }
         for (TieredTopic topic : all) topic.awaitUpload();
-        // In Barnabas, the leader of the metadata deletes the objects of a deleted topic.
-        for (int index = 0; index < 5; index++) swapped.put(new TopicPartition("__remote_log_metadata", index), List.of(deleter, uploader));
         assign(swapped);
         for (TieredTopic topic : all) topic.verify();
         TieredTopic cut = all.get(0);

@@ -127,6 +127,7 @@ fn migrate(directory: &Path, subject: Kind) -> Result<()> {
             cluster.run("catch-up")?;
             cluster.run("round")?;
         }
+        cluster.verify_bucket()?;
     }
     println!("tiering: every record survived the migration and the way back");
     Ok(())
@@ -221,6 +222,14 @@ impl Cluster {
             let lagging = call(&own, "kafka-topics --describe --under-replicated-partitions")?;
             Ok(lagging.trim().is_empty().then_some(()))
         })
+    }
+
+    /// Checks every object against the metadata, with Barnabas' command.
+    fn verify_bucket(&mut self) -> Result<()> {
+        let properties = self.nodes.node(1)?.settings.prepare()?;
+        let line = format!("tiered-storage verify --deep --config {}", properties.display());
+        print!("{}", call(&self.nodes.bootstrap(None), &line)?);
+        Ok(())
     }
 
     /// Both programs have written to the metadata topic. Both tools must decode all of it, and alike.
