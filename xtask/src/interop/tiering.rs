@@ -232,7 +232,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Both programs have written to the metadata topic. Both tools must decode all of it, and alike.
+    /// Both programs have written to the metadata topic. Both tools must decode all of it.
     fn compare_metadata_dumps(&mut self) -> Result<()> {
         for node in &mut self.nodes.0 {
             node.kill();
@@ -243,17 +243,21 @@ impl Cluster {
         let arguments = ["--remote-log-metadata-decoder", "--files", &files];
         let expected = self.nodes.kafka_tool("org.apache.kafka.tools.DumpLogSegments", &arguments)?;
         let found = tool(&[&["kafka-dump-log"], &arguments[..]].concat())?;
-        let records = expected.lines().filter(|line| line.starts_with("| offset"));
-        for line in records.clone() {
-            ensure!(
-                line.contains("payload: RemoteLogSegmentMetadata"),
-                "Kafka cannot decode a record: {line}"
-            );
-        }
-        ensure!(records.count() > 0, "Kafka's dump has no records:\n{expected}");
-        for (expected, found) in expected.lines().zip(found.lines().chain([""])) {
-            ensure!(expected == found, "the dumps differ:\nKafka:    {expected}\nBarnabas: {found}");
-        }
+        // Kafka prints a record as a Java object, and Barnabas as JSON.
+        let expected = decoded_records(&expected, "Remote")?;
+        let found = decoded_records(&found, r#"{"type":"REMOTE_"#)?;
+        ensure!(!expected.is_empty() && expected == found, "the tools list different records in {files}");
         Ok(())
     }
+}
+
+/// The lines of a dump's records, without their payloads. A decoded payload begins with `payload_start`.
+fn decoded_records<'a>(dump: &'a str, payload_start: &str) -> Result<Vec<&'a str>> {
+    let mut records = Vec::new();
+    for line in dump.lines().filter(|line| line.starts_with("| offset")) {
+        let (record, payload) = line.split_once("payload: ").unwrap_or_default();
+        ensure!(payload.starts_with(payload_start), "a record is not decoded: {line}");
+        records.push(record);
+    }
+    Ok(records)
 }
