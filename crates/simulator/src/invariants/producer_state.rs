@@ -35,6 +35,8 @@ struct Logged {
 
 /// Checks a log against its segment files, each given with its base offset.
 pub fn check(log: &Log, files: &[(i64, Vec<u8>)], wall_ms: i64) -> Result<(), String> {
+    // A tiered log that has restarted from an old checkpoint starts below its records until its leader corrects that.
+    let start = files.first().map_or(Offset::ZERO, |(base, _)| Offset(*base)).max(log.start_offset());
     let mut logged = BTreeMap::new();
     for batch in files.iter().flat_map(|(_, bytes)| Batches::new(bytes).flatten()) {
         if batch.has_producer_id() {
@@ -44,7 +46,7 @@ pub fn check(log: &Log, files: &[(i64, Vec<u8>)], wall_ms: i64) -> Result<(), St
     }
     for (id, entry) in log.producers().entries() {
         let in_files = logged.remove(&id);
-        if !agrees(log, entry, in_files.as_ref()) {
+        if !agrees(log, start, entry, in_files.as_ref()) {
             return Err(difference(id, Some(entry), in_files.as_ref()));
         }
     }
@@ -52,7 +54,7 @@ pub fn check(log: &Log, files: &[(i64, Vec<u8>)], wall_ms: i64) -> Result<(), St
     for (id, in_files) in logged {
         let has_expired =
             in_files.timestamp_ms <= expired_until_ms && in_files.producer.open_transaction.is_none();
-        if !has_expired && in_files.last_offset >= log.start_offset() {
+        if !has_expired && in_files.last_offset >= start {
             return Err(difference(id, None, Some(&in_files)));
         }
     }
@@ -82,8 +84,7 @@ fn remembered(entry: &ProducerEntry) -> Producer {
     }
 }
 
-fn agrees(log: &Log, entry: &ProducerEntry, in_files: Option<&Logged>) -> bool {
-    let start = log.start_offset();
+fn agrees(log: &Log, start: Offset, entry: &ProducerEntry, in_files: Option<&Logged>) -> bool {
     let state = remembered(entry);
     let may_be_ahead = log.config().compact
         && entry.coordinator_epoch >= 0

@@ -8,6 +8,7 @@ use types::TopicIdPartition;
 
 use super::bucket::parsed;
 use super::logs::Uploads;
+use crate::invariants::liveness::Progress;
 use crate::invariants::remote_retention::Prefix;
 use crate::world::{MachineIndex, SECOND, World};
 
@@ -53,6 +54,12 @@ impl World {
         };
         if let Some((id, segment)) = tiered.segments.all().find(is_unfinished) {
             return Err(format!("{id} still has {segment:?}"));
+        }
+        // A fetch returns the records of only one remote segment, so readers need longer.
+        for client in &self.clients {
+            if let Progress::Stuck(why) = client.program.progress(&self.model) {
+                return Err(format!("{} is stuck: {why}", client.program.name()));
+            }
         }
         for id in tiered.partitions().filter(|id| self.is_tiered_and_intact(id)) {
             self.check_partition_backlog(id).map_err(|text| format!("{id}: {text}"))?;

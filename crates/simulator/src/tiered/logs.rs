@@ -23,9 +23,17 @@ pub enum Uploads {
 
 #[derive(Default)]
 pub struct RemoteRecords {
+    /// The batches after the last missing offset.
     pub bytes: Vec<u8>,
     /// The first offset that no segment has.
     pub missing: Option<i64>,
+}
+
+impl RemoteRecords {
+    fn restart_after_gap(&mut self, offset: i64) {
+        self.missing.get_or_insert(offset);
+        self.bytes.clear();
+    }
 }
 
 impl World {
@@ -44,6 +52,7 @@ impl World {
         segments.sort_by_key(|segment| segment.start_offset);
         let mut found = RemoteRecords::default();
         let mut next = offsets.start;
+        let may_have_gap = self.model.may_have_gap.contains(id);
         for segment in segments {
             let Some(bytes) = self.bucket.history.get(&segment.id) else { continue };
             if segment.end_offset.0 < next {
@@ -56,18 +65,15 @@ impl World {
                 {
                     continue;
                 }
-                if batch.base_offset().0 > next {
-                    found.missing.get_or_insert(next);
+                if batch.base_offset().0 > next && !may_have_gap {
+                    found.restart_after_gap(next);
                 }
                 found.bytes.extend_from_slice(batch.bytes());
                 next = last.0 + 1;
             }
         }
-        if next < offsets.end {
-            found.missing.get_or_insert(next);
-        }
-        if self.model.may_have_gap.contains(id) {
-            found.missing = None;
+        if next < offsets.end && !may_have_gap {
+            found.restart_after_gap(next);
         }
         found
     }
