@@ -73,6 +73,7 @@ const FOUND_AMONG_THREE: &[(u64, &str)] = &[
 const FOUND: &[(u64, &str)] = &[
     (346, "a power loss took the producers from a copy in another directory, and a retry was appended again"),
     (423, "a stalled shard created its copy of a token bucket late, and its clients starved"),
+    (418, "remote blocks that no reader waited for any more filled the cache, and all reads starved"),
     (463, "the cleaner removed the only snapshot with the producers of deleted records"),
     (821, "a segment of emptied batches with a file time in the future stopped the cleaner"),
     (19, "partition.metadata was not synced after a kill, and a power loss took the log"),

@@ -154,6 +154,9 @@ impl Cache {
         let protected_us = match (&state, download.key.1) {
             (State::Requested, _) => u64::MAX,
             (State::Failed { .. }, _) => RETRY_US,
+            // A reader that still waits takes its block at once. The blocks of those that have given up would otherwise
+            // hold the space until the readers in the queue have given up too.
+            (State::Ready(_), Part::Block(_)) if !self.demanded.is_empty() => PROTECTED_AFTER_READ_US,
             (State::Ready(_), Part::Block(_)) => PROTECTED_US,
             (State::Ready(_), _) => INDEX_PROTECTED_US,
         };
