@@ -115,3 +115,33 @@ fn old_records_close_a_segment_only_at_the_retention_check() {
     assert_eq!((test.cluster.bucket.segment_count(), test.offset(EARLIEST_LOCAL)), (3, 10));
     test.assert_records_from(0);
 }
+
+/// KAFKA-14915: a fetch read only its first remote partition.
+#[test]
+fn one_fetch_reads_several_remote_partitions() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.cluster.create_topic("u", &[1], &TOPIC_CONFIGS);
+    test.produce(5);
+    for _ in 0..5 {
+        let mut request = produce_request(crate::support::batch(&[&"u".repeat(VALUE_BYTES)]), -1, 1000);
+        request.topic_data[0].name = "u".into();
+        test.call(10, request);
+    }
+    test.cluster.pass(ROUND_MS);
+    assert_eq!((test.cluster.bucket.segment_count(), test.local_segments(1)), (2, 1));
+    let partitions =
+        vec![fetch_request::FetchPartition { partition_max_bytes: 1 << 20, ..Default::default() }];
+    let topic = |name: &str| fetch_request::FetchTopic {
+        topic: name.into(),
+        partitions: partitions.clone(),
+        ..Default::default()
+    };
+    let request = FetchRequest { topics: vec![topic("t"), topic("u")], ..Default::default() };
+    // The first fetches do not wait, and start the downloads.
+    let mut sizes = Vec::new();
+    for _ in 0..5 {
+        let Response::Fetch(response) = test.call(12, request.clone()) else { panic!() };
+        sizes = response.responses.iter().map(|topic| topic.partitions[0].records.size() > 0).collect();
+    }
+    assert_eq!(sizes, [true, true]);
+}
