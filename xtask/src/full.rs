@@ -41,6 +41,7 @@ pub const STEPS: &[&str] = &[
     "interop quotas",
     "bench client",
     "bench queues",
+    "bench tiering",
     "chaos queues",
     "chaos torture",
     "chaos services",
@@ -77,6 +78,7 @@ pub const STEPS: &[&str] = &[
     "chaos exactly-once smoke-test --protocol classic",
     "chaos exactly-once rust-streams --minutes 1 --subject kafka",
     "chaos",
+    "chaos --tiered",
     "chaos sick --overload 60",
 ];
 
