@@ -76,6 +76,10 @@ impl Shard {
         if partition.offline || !log.is_tiered() {
             return tracked.problems.clear(Activity::Gap);
         }
+        // Only synced segments are uploaded. After a crash, nothing else syncs the closed ones until the next roll.
+        if log.flushed_offset() < log.active_segment_base() {
+            self.logs.disk.request_flush(partition.directory, slot);
+        }
         let missing = lineage(log).missing_epochs(&tracked.remote, log.start_offset());
         if !missing.is_empty() {
             log.prepend_epochs(&missing);

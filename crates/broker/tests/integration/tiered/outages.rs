@@ -123,3 +123,16 @@ fn uploads_keep_their_byte_rate() {
     test.cluster.pass(10_000);
     assert_eq!(test.cluster.bucket.segment_count(), 10);
 }
+
+#[test]
+fn segments_recovered_after_a_crash_are_uploaded_without_new_records() {
+    let mut test = Tiered::new(&[1], &[("remote.storage.enable", "false")]);
+    test.produce(9);
+    test.cluster.kill(1, false);
+    test.cluster.start(1);
+    test.elect(1, &[1]);
+    test.configure(&[("remote.storage.enable", "true")]);
+    test.cluster.pass(2 * ROUND_MS);
+    assert_eq!(test.cluster.bucket.segment_count(), 2);
+    test.assert_records_from(0);
+}
