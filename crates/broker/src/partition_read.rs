@@ -75,7 +75,14 @@ impl Shard {
             && (!partition.is_in_sync(NodeId(conditions.replica_id))
                 || is_planted(Planted::InSyncFollowerThrottled))
             && self.replication.throttles.leader.exceeded_until(now_us).is_some();
-        let available = if is_throttled { ReadBudget { bytes_left: 0, is_unused: false } } else { *budget };
+        let waits_for_bucket = is_planted(Planted::LocalRecordsWaitForBucket)
+            && !conditions.is_from_replica()
+            && self.remote.is_downloading();
+        let available = if is_throttled || waits_for_bucket {
+            ReadBudget { bytes_left: 0, is_unused: false }
+        } else {
+            *budget
+        };
         let mut effects = FetchEffects::default();
         let now = turn.now;
         let read = self.with_files(turn, slot, |partition| {

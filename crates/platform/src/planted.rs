@@ -622,6 +622,26 @@ pub enum Planted {
     PinnedTopicMoved,
     /// A broker in maintenance keeps its leaderships.
     LeaderStaysInMaintenance,
+    /// `retention.bytes` counts a segment twice if it is both local and remote (KAFKA-20732).
+    UploadedBytesCountedTwice,
+    /// Local retention deletes a segment whose upload has only begun.
+    DeletedBeforeUploadEnds,
+    /// Remote segments count as part of the log whatever their leader epochs are.
+    LineageIgnored,
+    /// A remote read lists only the aborted transactions whose markers are in its own segment.
+    LaterAbortsIgnored,
+    /// A follower that skips the remote segments does not install their producer snapshot.
+    RemoteSnapshotNotInstalled,
+    /// The objects of a segment are deleted before its deletion is committed.
+    ObjectsDeletedEarly,
+    /// The objects of a deleted topic stay in the bucket.
+    DeletedTopicKeepsObjects,
+    /// An upload counts as finished although a write has failed.
+    FailedUploadFinished,
+    /// A lookup by time searches only the local segments.
+    RemoteTimesNotSearched,
+    /// A fetch waits for a download although another of its partitions has local records.
+    LocalRecordsWaitForBucket,
 }
 
 #[cfg(feature = "planted")]

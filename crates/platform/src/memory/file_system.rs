@@ -200,6 +200,12 @@ impl MemoryFileSystem {
         (from < content.len() as u64).then(|| (from, content.clone()))
     }
 
+    /// The content of a file. No injected fault applies.
+    pub fn peek(&self, path: &Path) -> Option<Vec<u8>> {
+        let tree = &self.state().tree;
+        Some(tree.file(tree.find(path).ok()?).ok()?.content.clone())
+    }
+
     /// Whether the file has been removed, but a crash could bring it back.
     pub fn has_unsynced_removal(&self, path: &Path) -> bool {
         self.state().tree.has_unsynced_removal(path)

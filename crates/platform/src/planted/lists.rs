@@ -205,6 +205,14 @@ impl Planted {
         Planted::OffsetsExpireInRebalance,
         Planted::StateGapsSkipped,
         Planted::ShareStartMovesBack,
+        Planted::UploadedBytesCountedTwice,
+        Planted::DeletedBeforeUploadEnds,
+        Planted::LaterAbortsIgnored,
+        Planted::ObjectsDeletedEarly,
+        Planted::DeletedTopicKeepsObjects,
+        Planted::FailedUploadFinished,
+        Planted::RemoteTimesNotSearched,
+        Planted::LocalRecordsWaitForBucket,
     ];
 
     /// The planted bugs that apply to a cluster of several nodes.
@@ -372,5 +380,7 @@ impl Planted {
         Planted::ForeignReassignmentReplaced,
         Planted::PinnedTopicMoved,
         Planted::LeaderStaysInMaintenance,
+        Planted::LineageIgnored,
+        Planted::RemoteSnapshotNotInstalled,
     ];
 }

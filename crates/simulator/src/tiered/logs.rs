@@ -4,7 +4,6 @@
 use std::ops::Range;
 
 use broker::shard::inspection::ReplicaStatus;
-use platform::FileSystem;
 use records::Batches;
 use storage::Log;
 use tiering::SegmentState;
@@ -93,7 +92,7 @@ impl World {
         let files = self.files(machine);
         let read = |name: String| {
             let base = name.strip_suffix(".log")?.parse().ok()?;
-            Some((base, files.read(&log.directory().join(&name)).ok()?))
+            Some((base, files.peek(&log.directory().join(&name))?))
         };
         files.names(log.directory()).into_iter().filter_map(read).collect()
     }
