@@ -1,4 +1,4 @@
-//! Watches the replicas and the calls to the bucket, for `invariants/remote_segments` and `invariants/remote_retention`.
+//! Watches the replicas and the calls to the bucket, for the invariants `remote_segments` and `remote_retention`.
 //!
 //! Also checks that every offset from the log start is local or remote. A local segment goes only after its upload is
 //! committed, and a remote one only if the leader does not need it.

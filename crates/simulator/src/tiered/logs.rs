@@ -1,5 +1,5 @@
-//! Finds a replica's records in the bucket. It does not use the broker's rules of lineage: a remote batch belongs to the
-//! log if it has the leader epoch that the replica knows for its offset.
+//! Finds a replica's records in the bucket. It does not use the broker's rules of lineage: a remote batch belongs to
+//! the log if it has the leader epoch that the replica knows for its offset.
 
 use std::ops::Range;
 
