@@ -626,8 +626,6 @@ pub enum Planted {
     UploadedBytesCountedTwice,
     /// Local retention deletes a segment whose upload has only begun.
     DeletedBeforeUploadEnds,
-    /// Remote segments count as part of the log whatever their leader epochs are.
-    LineageIgnored,
     /// A remote read lists only the aborted transactions whose markers are in its own segment.
     LaterAbortsIgnored,
     /// A follower that skips the remote segments does not install their producer snapshot.

@@ -3,7 +3,6 @@
 //! Two logs that have the same leader epoch at an offset are equal up to that offset. So a segment belongs to the log
 //! up to the last offset at which both have the same epoch. Only after an unclean election is that not its end.
 
-use platform::{Planted, is_planted};
 use types::{LeaderEpoch, Offset};
 
 use crate::remote_log::RemoteLog;
@@ -20,9 +19,6 @@ impl Lineage<'_> {
     /// The offset up to which the segment has the log's records. `None` if it has none of them.
     pub fn common_end(&self, segment: &RemoteSegment) -> Option<Offset> {
         let mut end = segment.end_offset.plus(1);
-        if is_planted(Planted::LineageIgnored) {
-            return Some(end);
-        }
         for &(epoch, start) in segment.epochs.iter().rev() {
             if let Ok(at) = self.epochs.binary_search_by_key(&epoch, |entry| entry.0) {
                 let local_end = self.epochs.get(at + 1).map_or(self.end_offset, |next| next.1);

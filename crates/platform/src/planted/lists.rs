@@ -380,7 +380,6 @@ impl Planted {
         Planted::ForeignReassignmentReplaced,
         Planted::PinnedTopicMoved,
         Planted::LeaderStaysInMaintenance,
-        Planted::LineageIgnored,
         Planted::RemoteSnapshotNotInstalled,
     ];
 }
