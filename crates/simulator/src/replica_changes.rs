@@ -45,7 +45,8 @@ impl Known {
             && status.directory == old.directory
             && status.log_start_offset <= old.log_start_offset
             && !is_emptied;
-        let removed = status.log_end_offset.max(old.log_start_offset).0..old.log_end_offset.0;
+        let local_start = old.log_start_offset.max(old.first_segment_base);
+        let removed = status.log_end_offset.max(local_start).0..old.log_end_offset.0;
         let counts = is_out_of_sync && is_truncated && !old.has_uncertain_offset && !removed.is_empty();
         counts.then_some(Truncated { id: status.id, removed })
     }
