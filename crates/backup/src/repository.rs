@@ -46,6 +46,23 @@ impl<B: Bucket> Repository<B> {
         Ok(repository)
     }
 
+    /// For a topic that `manifest` lacks, the newest earlier backup that has it. Only those backups are read after which
+    /// the number of topics fell, so a topic that was replaced by another within one interval is not found.
+    pub async fn last_backup_with(&self, manifest: &Manifest, topic: &str) -> Result<Option<u64>> {
+        let has_topic = |manifest: &Manifest| manifest.metadata.image.topics.id(topic).is_some();
+        if has_topic(manifest) {
+            return Ok(None);
+        }
+        let kept: Vec<_> = manifest.kept().collect();
+        for pair in kept.windows(2).rev().filter(|pair| pair[0].topics > pair[1].topics) {
+            // The oldest may have expired since.
+            if self.manifest(pair[0]).await.is_ok_and(|earlier| has_topic(&earlier)) {
+                return Ok(Some(pair[0].number));
+            }
+        }
+        Ok(None)
+    }
+
     pub fn is_encrypted(&self) -> bool {
         self.key.is_some()
     }

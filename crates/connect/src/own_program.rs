@@ -15,7 +15,8 @@ const USAGE: &str =
 Arguments: WORKER.properties [CONNECTOR.properties or .json]...";
 
 /// As in a node's log, these log only if a directive names them. They can quote secrets.
-const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,amqprs=off,tokio_postgres=off";
+const SILENT_LIBRARIES: &str =
+    "rustls=off,ureq=off,rumqttc=off,object_store::client=off,amqprs=off,tokio_postgres=off";
 
 type Reload = Box<dyn Fn(&str) + Send + Sync>;
 

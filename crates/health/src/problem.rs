@@ -100,6 +100,10 @@ impl fmt::Display for Problem {
             Problem::PartitionsUnderReplicated { count, .. } => {
                 write!(f, "{} replicas that are not in sync", partitions_have(*count))
             }
+            // The service runs, but its work fails.
+            Problem::ServiceFailed { broker, service, reason } if service == "backups" => {
+                write!(f, "backups fail on broker {broker}: {reason}")
+            }
             Problem::ServiceFailed { broker, service, reason } => {
                 write!(f, "the service {service} of broker {broker} has failed, and is restarted: {reason}")
             }

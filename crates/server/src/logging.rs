@@ -11,7 +11,7 @@ use tracing_subscriber::EnvFilter;
 /// The log filter to use if `BARNABAS_LOG` is not set.
 const DEFAULT: &str = "warn";
 /// These log only if a directive names them. Any client can make rustls warn, and the others quote URLs, headers and data.
-const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off";
+const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,object_store::client=off";
 
 /// Maps Kafka's logger names to the tracing targets of the corresponding parts of Barnabas.
 const TARGETS: &[(&str, &str)] = &[

@@ -406,8 +406,9 @@ impl Supervisor {
     /// The shards answer the health checks of clients.
     fn publish_service_failures(&self) {
         let statuses = self.handle.iter().flat_map(|node| node.service_statuses());
-        let failures: Arc<[_]> =
-            statuses.filter_map(|(name, status)| Some((name, status.failure?))).collect();
+        let of_services = statuses.filter_map(|(name, status)| Some((name, status.failure?)));
+        let of_backups = self.handle.iter().filter_map(|node| Some(("backups", node.backups()?.failure?)));
+        let failures: Arc<[_]> = of_services.chain(of_backups).collect();
         for shard in self.mailboxes.actors().filter(|id| *id != ActorId::Quorum) {
             self.mailboxes.post(shard, Mail::Event(Event::ServiceFailures(Arc::clone(&failures))));
         }

@@ -58,6 +58,8 @@ pub struct BackupStatus {
     pub partitions_behind: usize,
     pub uploaded_bytes: u64,
     pub failures: u64,
+    /// The last failure, until another backup is complete.
+    pub failure: Option<String>,
 }
 
 pub struct NodeHandle {
@@ -127,7 +129,13 @@ impl NodeHandle {
     }
 
     pub fn update_backups(&self, update: impl FnOnce(&mut BackupStatus)) {
-        update(lock(&self.backups).get_or_insert_default());
+        let mut backups = lock(&self.backups);
+        let status = backups.get_or_insert_default();
+        let before = status.failure.clone();
+        update(status);
+        if let Some(notices) = self.notices.get().filter(|_| status.failure != before) {
+            let _ = notices.send(Notice::ServicesChanged);
+        }
     }
 
     pub(crate) fn backups(&self) -> Option<BackupStatus> {

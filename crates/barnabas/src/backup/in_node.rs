@@ -1,6 +1,6 @@
 //! The service of a broker that makes backups. It is a client of the cluster, with the node's own login.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
@@ -83,17 +83,23 @@ pub fn prepare(node: &NodeHandle) -> Result<Option<(String, Service)>> {
 
 /// Takes a status from the process of the service, in the node's process.
 pub fn on_status(node: &NodeHandle, status: Status, failures: u64) {
+    let shorten = |text: &String| text.chars().take(FAILURE_CHARS_MAX).collect::<String>();
     node.update_backups(|known| {
         // A new process knows of no backup before it has reached the store.
         if let Some(newest) = status.newest {
+            if newest.complete_ms > known.complete_ms {
+                known.failure = None;
+            }
             known.complete_ms = newest.complete_ms;
             known.partitions_behind = newest.partitions_behind;
+        }
+        if let Some(failure) = status.failures.last() {
+            known.failure = Some(shorten(failure));
         }
         known.uploaded_bytes = known.uploaded_bytes.saturating_add(status.uploaded_bytes);
         known.failures = known.failures.saturating_add(failures);
     });
-    for failure in status.failures {
-        let failure: String = failure.chars().take(FAILURE_CHARS_MAX).collect();
+    for failure in status.failures.iter().map(shorten) {
         node.report_service_failure(format!("backup: {failure}"));
     }
 }
@@ -128,11 +134,18 @@ async fn run(node: &NodeHandle, parent: &Arc<Parent>) -> Result<std::convert::In
     let mut writer =
         Writer::new(source(node, parent, &login)?, StoreBucket::open(&location)?, key, settings, random);
     let started = Instant::now();
+    let complete_ms = Cell::new(None);
     let logged = RefCell::new(BTreeMap::new());
     loop {
         let on_status = |mut status: Status| {
             let failures = status.failures.len() as u64;
             let mut logged = logged.borrow_mut();
+            // After a complete backup, a failure that returns is news again.
+            let newest_ms = status.newest.as_ref().and_then(|newest| newest.complete_ms);
+            if newest_ms > complete_ms.get() {
+                complete_ms.set(newest_ms);
+                logged.clear();
+            }
             logged.retain(|_, at: &mut Instant| at.elapsed() < REPEAT_INTERVAL);
             if status.is_cluster_unavailable && started.elapsed() < START_GRACE {
                 status.failures.clear();

@@ -74,6 +74,10 @@ impl Progress {
         *done += bytes;
         let percent = *done * 100 / self.total.max(1);
         let seconds = self.started.elapsed().as_secs();
+        // A single line with the first few bytes would look like work that has stopped.
+        if seconds == 0 {
+            return;
+        }
         line.show(
             &format!("{} {} of {} ({percent} %) in {seconds} s", self.verb, size(*done), size(self.total)),
             None,

@@ -98,7 +98,15 @@ async fn restore(arguments: &Arguments) -> Result<()> {
     let options = options(arguments, &config)?;
     check_isolation(arguments, &config)?;
     let repository = reading::open(&config.given, Some(&arguments.from)).await?;
-    let mut plan = Plan::new(repository.backup(arguments.backup).await?, options)?;
+    let manifest = repository.backup(arguments.backup).await?;
+    for topic in &options.topics {
+        if let Some(number) = repository.last_backup_with(&manifest, topic).await? {
+            bail!(
+                "the topic '{topic}' was deleted before this backup. The last one that has it is --backup {number}"
+            );
+        }
+    }
+    let mut plan = Plan::new(manifest, options)?;
     let expired = Vec::from_iter(plan.expired_topics(tools::dates::now_ms(), &config.given)).join(", ");
     if !expired.is_empty() && !arguments.without_retention {
         plan.warnings.push(format!(

@@ -92,6 +92,14 @@ impl Cloud {
                 );
                 (format!("TLS with {server} fails: {reason}. {remedy}"), true)
             }
+            // This is how rustls reports a response in plain HTTP.
+            Err(reason) if reason.contains("InvalidContentType") => (
+                format!(
+                    "{server} does not speak TLS. If that is intended, begin {} with http://.",
+                    name("endpoint")
+                ),
+                true,
+            ),
             Err(reason) if server.starts_with("169.254.") || server.starts_with("metadata.") => (
                 format!(
                     "no credentials are set, and the machine's metadata service fails: {reason}. {}",

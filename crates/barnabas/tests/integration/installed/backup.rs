@@ -58,7 +58,7 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     user.expect(
         1,
         &format!("{KEY} barnabas restore {FROM} --data b --topic orders"),
-        "has no topic 'orders'",
+        "The last one that has it is --backup",
     );
     let restore = format!("restore {FROM} --backup {number}");
     user.expect(1, &format!("{KEY} barnabas {restore} --data a"), "belongs to another cluster");
@@ -82,6 +82,9 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     assert_contains(&rest, "second\nthird\n");
     user.expect(0, &format!("barnabas topics describe orders {at}"), "987654321");
     wait_until(|| user.read(&format!("{}.out", node.port)).contains("belong to the cluster"));
+    wait_until(|| {
+        user.run(0, &format!("barnabas cluster status {at} || true")).contains("backups fail on broker")
+    });
     assert!(age_seconds(metrics_port) > 1e9);
     node.stop();
     assert_eq!(user.run(0, "find bucket -type f | sort"), objects);
