@@ -257,7 +257,10 @@ impl Cache {
             Err(reason) => {
                 self.insert(download, State::Failed { is_reported: false }, 0, now_us);
                 self.wake_by(now_us + RETRY_US);
-                Err(format!("cannot read {}: {reason}", download.object))
+                match reason.contains(&download.object) {
+                    true => Err(reason),
+                    false => Err(format!("cannot read {}: {reason}", download.object)),
+                }
             }
         }
     }
