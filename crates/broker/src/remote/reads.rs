@@ -210,7 +210,9 @@ impl Shard {
             counters.fetch_bytes += done.result.as_ref().unwrap_or(&0);
         });
         match (done.result, self.remote.partitions.get_mut(&id)) {
-            (Ok(_), Some(tracked)) => tracked.problems.clear(Activity::Read),
+            (Ok(_), Some(tracked)) if !self.remote.cache.has_corrupt_block(id) => {
+                tracked.problems.clear(Activity::Read)
+            }
             // Retention may have deleted the segment during the download.
             (Err(text), Some(tracked))
                 if tracked.remote.finished().any(|segment| segment.id == done.segment) =>

@@ -16,6 +16,8 @@ pub(super) struct Block {
     marks: Vec<(Offset, usize)>,
     /// From the first batch to the offset after the last.
     pub offsets: Range<Offset>,
+    /// The base offsets of the batches with a wrong CRC. They are never served: a share group would give up on them.
+    pub corrupt: Vec<Offset>,
 }
 
 /// Consecutive batches of a block.
@@ -25,6 +27,8 @@ pub(super) struct Selection {
     /// The position after the batches, as a part of the block: from 0 to 1.
     pub progress: f32,
     pub has_transactions: bool,
+    /// The selection is empty because its first batch has a wrong CRC.
+    pub is_corrupt: bool,
 }
 
 impl Block {
@@ -33,6 +37,7 @@ impl Block {
         let mut marks: Vec<(Offset, usize)> = Vec::new();
         let mut end_offset = offsets.start;
         let mut position = 0;
+        let mut corrupt = Vec::new();
         for batch in Batches::new(&bytes) {
             let batch = batch.map_err(|error| error.to_string())?;
             if batch.base_offset() < end_offset
@@ -44,6 +49,9 @@ impl Block {
             if marks.last().is_none_or(|last| position - last.1 >= MARK_INTERVAL) {
                 marks.push((batch.base_offset(), position));
             }
+            if batch.verify_crc().is_err() {
+                corrupt.push(batch.base_offset());
+            }
             end_offset = batch.next_offset();
             position += batch.bytes().len();
         }
@@ -51,7 +59,7 @@ impl Block {
             return Err("a batch is cut off, or the offset index is wrong".to_owned());
         }
         let first_offset = marks.first().map_or(end_offset, |mark| mark.0);
-        Ok(Block { bytes, marks, offsets: first_offset..end_offset })
+        Ok(Block { bytes, marks, offsets: first_offset..end_offset, corrupt })
     }
 
     pub fn size(&self) -> usize {
@@ -66,6 +74,7 @@ impl Block {
         let mut end = start;
         let mut end_offset = offsets.start;
         let mut has_transactions = false;
+        let mut is_corrupt = false;
         for batch in Batches::new(&self.bytes[start..]).flatten() {
             let next = end + batch.bytes().len();
             if batch.last_offset() < offsets.start {
@@ -76,11 +85,15 @@ impl Block {
             if batch.last_offset() >= offsets.end || !fits {
                 break;
             }
+            if self.corrupt.binary_search(&batch.base_offset()).is_ok() {
+                is_corrupt = start == end;
+                break;
+            }
             end = next;
             end_offset = batch.next_offset();
             has_transactions |= batch.is_transactional();
         }
         let progress = if end == self.size() { 1.0 } else { (end as f32 / self.size() as f32).min(0.99) };
-        Selection { bytes: self.bytes.slice(start..end), end_offset, progress, has_transactions }
+        Selection { bytes: self.bytes.slice(start..end), end_offset, progress, has_transactions, is_corrupt }
     }
 }

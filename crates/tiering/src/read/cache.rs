@@ -131,6 +131,21 @@ impl Cache {
         self.entries.get(&key).is_some_and(|entry| matches!(entry.state, State::Failed { .. }))
     }
 
+    pub fn has_corrupt_block(&self, partition: TopicIdPartition) -> bool {
+        let is_corrupt =
+            |state: &State| matches!(state, State::Ready(Content::Block(block)) if !block.corrupt.is_empty());
+        self.entries.values().any(|entry| entry.partition == partition && is_corrupt(&entry.state))
+    }
+
+    /// Drops a block that cannot serve its reader. It is downloaded again after a backoff, as the object may be repaired.
+    pub(super) fn discard(&mut self, key: Key, now_us: u64) {
+        let Some(entry) = self.entries.get_mut(&key) else { return };
+        entry.state = State::Failed { is_reported: true };
+        entry.bytes = 0;
+        entry.protected_until_us = now_us + RETRY_US;
+        self.wake_by(now_us + RETRY_US);
+    }
+
     /// Notes a read of a block. `is_done` means that the reader will not come back to it.
     pub(super) fn note_read(&mut self, key: Key, is_done: bool, now_us: u64) {
         let Some(entry) = self.entries.get_mut(&key) else { return };
@@ -249,10 +264,19 @@ impl Cache {
         match result.map_err(|error| error.to_string()).and_then(decode) {
             Ok(content) => {
                 let bytes = content.memory_size(size) as u64 + ENTRY_BYTES;
+                let corrupt = match &content {
+                    Content::Block(block) => block.corrupt.first().copied(),
+                    _ => None,
+                };
                 self.insert(download, State::Ready(content), bytes, now_us);
                 self.evict(now_us);
                 self.wake_by(now_us + IDLE_US);
-                Ok(size as u64)
+                match corrupt {
+                    Some(offset) => {
+                        Err(format!("the batch at offset {offset} of {} has a wrong CRC", download.object))
+                    }
+                    None => Ok(size as u64),
+                }
             }
             Err(reason) => {
                 self.insert(download, State::Failed { is_reported: false }, 0, now_us);

@@ -103,6 +103,10 @@ impl<'a> Reader<'a> {
             let table = self.table(segment)?;
             table.set_offsets(block, found);
             if table.block_of(offset) == block {
+                if selection.is_corrupt {
+                    self.cache.discard((segment.id, Part::Block(block)), self.now_us);
+                    return Err(Miss::Failed);
+                }
                 return Ok(Some((Place { link, block }, selection)));
             }
             self.cache.note_read((segment.id, Part::Block(block)), true, self.now_us);

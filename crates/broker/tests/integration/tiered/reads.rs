@@ -103,6 +103,28 @@ fn a_missing_or_damaged_object_is_an_error_and_never_skipped() {
     }
 }
 
+#[test]
+fn a_batch_with_a_wrong_crc_is_not_served_and_not_cached() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(9);
+    test.cluster.pass(ROUND_MS);
+    let objects = &mut test.cluster.bucket.objects;
+    let key = objects.keys().find(|key| key.ends_with(".log")).unwrap().clone();
+    let mut damaged = objects[&key].to_vec();
+    // In the second of the segment's four batches.
+    let position = damaged.len() / 2 - 2;
+    damaged[position] ^= 1;
+    let original = objects.insert(key.clone(), damaged.into()).unwrap();
+    assert_eq!(test.fetch(0, 1, false).records.size(), original.len() as u64 / 4);
+    assert!(test.fetch(2, 1, false).records.size() > 0, "a reader can seek past it");
+    assert_eq!(test.fetch(1, 1, false).error_code, ErrorCode::KafkaStorageError.code());
+    assert!(test.statistics().problem.unwrap().contains(&format!("offset 1 of {key} has a wrong CRC")));
+    test.cluster.bucket.objects.insert(key, original);
+    test.cluster.pass(ROUND_MS);
+    test.assert_records_from(0);
+    assert_eq!(test.statistics().problem, None);
+}
+
 /// KAFKA-15047: the active segment of a quiet topic was never uploaded.
 #[test]
 fn old_records_close_a_segment_only_at_the_retention_check() {
