@@ -81,7 +81,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             && found.values().all(|offset| matches!(offset, Ok(..0)))
         {
             eprintln!(
-                "No partition has an offset for {name}. It needs a tiered topic: see barnabas tiered-storage status."
+                "No partition has an offset for {name}. To see what is tiered and uploaded, use: barnabas tiered-storage status"
             );
         }
         for ((topic, partition), _) in &wanted {

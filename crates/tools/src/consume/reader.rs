@@ -13,6 +13,8 @@ use crate::{ToolExit, connecting};
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 /// A read that has an end fails if it makes no progress for this long.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
+/// It warns after this long.
+const STALL_WARNING: Duration = Duration::from_secs(5);
 
 /// How often a follower of all partitions looks for new ones.
 const METADATA_INTERVAL: Duration = Duration::from_secs(2);
@@ -67,6 +69,13 @@ impl Reader {
         let found = self.admin.offsets(&wanted).await?;
         let offset = |(partition, _): &(TopicPartition, i64)| match found.get(partition) {
             Some(Ok(offset)) => Ok(*offset),
+            // Kafka's text for this error speaks only of disks.
+            Some(Err(error)) if error.code() == Some(ErrorCode::KafkaStorageError) => {
+                Err(ToolExit::error(format!(
+                    "Partition {}: its disk or object store cannot be read. To see why, use: barnabas cluster status",
+                    partition.partition
+                )))
+            }
             Some(Err(error)) => Err(ToolExit::error(format!("Partition {}: {error}", partition.partition))),
             None => Err(ToolExit::error(format!("Partition {} has no offsets.", partition.partition))),
         };
@@ -129,6 +138,7 @@ impl Reader {
             consumer.seek(&self.partition(*number), range.start);
         }
         let mut progress_at = Instant::now();
+        let mut has_warned = false;
         let mut metadata_at = Instant::now();
         while !ranges.is_empty() {
             if adds_partitions && metadata_at.elapsed() > METADATA_INTERVAL {
@@ -158,9 +168,16 @@ impl Reader {
                 }
                 !is_done
             });
-            if progress_at.elapsed() > STALL_TIMEOUT
-                && let Some((number, _)) = ranges.iter().find(|(_, range)| range.end != i64::MAX)
-            {
+            if progress_at.elapsed() < STALL_WARNING {
+                continue;
+            }
+            let Some((number, _)) = ranges.iter().find(|(_, range)| range.end != i64::MAX) else { continue };
+            if !std::mem::replace(&mut has_warned, true) {
+                eprintln!(
+                    "WARN Still waiting for partition {number}. To see why, use: barnabas cluster status"
+                );
+            }
+            if progress_at.elapsed() > STALL_TIMEOUT {
                 return Err(ToolExit::error(format!(
                     "Partition {number} cannot be read to its end. To see why, use: barnabas cluster status"
                 )));

@@ -16,6 +16,7 @@ pub const EARLIEST_LOCAL: i64 = -4;
 pub const LATEST_TIERED: i64 = -5;
 
 const ENABLE: &str = "remote.storage.enable";
+pub const COPY_DISABLE: &str = "remote.log.copy.disable";
 /// The most topics in one request.
 const BATCH_TOPICS: usize = 500;
 
@@ -36,7 +37,7 @@ pub async fn tiered(
     topics.retain(|topic| topic.error_code == 0 && topic.name.as_deref().is_some_and(can_be_tiered));
     topics.sort_by(|left, right| left.name.cmp(&right.name));
     let names: Vec<Str> = topics.iter().filter_map(|topic| topic.name.clone()).collect();
-    let enabled = enabled(admin, &names).await?;
+    let enabled = flags(admin, &names, ENABLE).await?;
     let mut partitions = Vec::new();
     for (mut topic, name) in topics.into_iter().zip(names) {
         if !enabled.get(&name).copied().unwrap_or_else(|| remote.contains(name.as_str())) {
@@ -52,12 +53,12 @@ pub async fn tiered(
     Ok(partitions)
 }
 
-/// `remote.storage.enable` of those of the topics whose configs the user may read.
-async fn enabled(admin: &Admin, topics: &[Str]) -> Result<BTreeMap<Str, bool>, Error> {
+/// A boolean config of those of the topics whose configs the user may read.
+pub async fn flags(admin: &Admin, topics: &[Str], key: &str) -> Result<BTreeMap<Str, bool>, Error> {
     let resource = |name: &Str| DescribeConfigsResource {
         resource_type: ConfigResource::TOPIC,
         resource_name: name.clone(),
-        configuration_keys: Some(vec![ENABLE.into()]),
+        configuration_keys: Some(vec![key.into()]),
     };
     let mut enabled = BTreeMap::new();
     for batch in topics.chunks(BATCH_TOPICS) {

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use client::messages::DescribeLogDirsRequest;
 use client::messages::describe_log_dirs_request::DescribableLogDirTopic;
-use client::{Admin, EARLIEST, Error, LATEST, TopicPartition};
+use client::{Admin, EARLIEST, Error, LATEST, Str, TopicPartition};
 use health::requests::ask_brokers;
 use health::{TieredTopic, TieredTopics};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::catalog::{Catalog, CatalogReader};
-use super::partitions::{self, EARLIEST_LOCAL, LATEST_TIERED, Partition};
+use super::partitions::{self, COPY_DISABLE, EARLIEST_LOCAL, LATEST_TIERED, Partition};
 use crate::ToolExit;
 use crate::jobs::progress_line::ProgressLine;
 use crate::options::Parsed;
@@ -30,6 +30,7 @@ struct TopicRow {
     upload_lag_bytes: Option<i64>,
     /// With those of the active segments.
     records_not_uploaded: Option<i64>,
+    uploads_disabled: bool,
     problem: Option<String>,
     partitions: Vec<PartitionRow>,
 }
@@ -71,9 +72,18 @@ pub async fn run(admin: &Admin, mut reader: CatalogReader, parsed: &Parsed) -> R
         )));
     }
     let mut rows = partition_rows(admin, &partitions, catalog).await?.into_iter();
+    let mut names: Vec<Str> = partitions.iter().map(|partition| (*partition.name.topic).into()).collect();
+    names.dedup();
+    let disabled = partitions::flags(admin, &names, COPY_DISABLE).await?;
     let topic_row = |of_topic: &[Partition]| {
         let name = &*of_topic[0].name.topic;
-        TopicRow::new(name, rows.by_ref().take(of_topic.len()).collect(), reports.0.get(name))
+        let uploads_disabled = disabled.get(&Str::from(name)) == Some(&true);
+        TopicRow::new(
+            name,
+            rows.by_ref().take(of_topic.len()).collect(),
+            reports.0.get(name),
+            uploads_disabled,
+        )
     };
     let topics: Vec<TopicRow> =
         partitions.chunk_by(|left, right| left.id.topic_id == right.id.topic_id).map(topic_row).collect();
@@ -162,7 +172,12 @@ async fn local_sizes(admin: &Admin, partitions: &[Partition]) -> BTreeMap<TopicP
 }
 
 impl TopicRow {
-    fn new(topic: &str, partitions: Vec<PartitionRow>, report: Option<&TieredTopic>) -> TopicRow {
+    fn new(
+        topic: &str,
+        partitions: Vec<PartitionRow>,
+        report: Option<&TieredTopic>,
+        uploads_disabled: bool,
+    ) -> TopicRow {
         let sum = |value: fn(&PartitionRow) -> Option<i64>| {
             partitions.iter().try_fold(0_i64, |sum, row| Some(sum.saturating_add(value(row)?)))
         };
@@ -180,6 +195,7 @@ impl TopicRow {
             remote_segments: sum(|row| row.remote_segments).or(report.map(|report| report.remote_segments)),
             upload_lag_bytes: report.map(|report| report.upload_lag_bytes),
             records_not_uploaded: sum(|row| row.records_not_uploaded),
+            uploads_disabled,
             problem,
             partitions,
         }
@@ -240,7 +256,10 @@ fn print(topics: &[TopicRow], with_partitions: bool) {
         say!("");
         table(&columns, topics.iter().flat_map(|topic| &topic.partitions).map(line).collect(), false);
     }
-    for TopicRow { topic, problem, .. } in topics {
+    for TopicRow { topic, uploads_disabled, problem, .. } in topics {
+        if *uploads_disabled {
+            say!("\n{topic}: nothing is uploaded, because it has {COPY_DISABLE}=true");
+        }
         if let Some(problem) = problem {
             say!("\n{topic}: {}", problem.replace(char::is_control, " "));
         }
