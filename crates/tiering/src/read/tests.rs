@@ -8,6 +8,8 @@ use records::{BatchBuilder, BatchOptions, Batches};
 use testkit::fuzzing::{each_seed, mutate};
 use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, Uuid};
 
+use super::cache::Download;
+use super::content::{Part, Shape};
 use super::{Cache, Miss, Reader, TimeSearch};
 use crate::layout::{Manifest, ObjectKeys};
 use crate::store::{StoreError, StoreRequest};
@@ -171,6 +173,34 @@ fn a_sequential_reader_downloads_each_byte_once_within_the_capacity() {
         case.cache.on_tick(case.now_us + 60_000_000);
         assert_eq!((case.cache.memory_size(), case.cache.next_deadline()), (0, None));
     }
+}
+
+#[test]
+fn a_block_whose_reader_has_given_up_soon_makes_space_for_a_waiting_one() {
+    let mut batch = BatchBuilder::new(BatchOptions::default());
+    batch.append(0, None, Some(&[0; 1000]), &[]).unwrap();
+    let bytes = Bytes::from(batch.build_vec().unwrap());
+    let size = bytes.len() as u64;
+    let mut cache = Cache::new(size * 3 / 2);
+    for segment in [1, 2] {
+        let download = Download {
+            key: (Uuid([segment; 16]), Part::Block(0)),
+            partition: PARTITION,
+            object: String::new(),
+            range: None,
+            is_compressed: false,
+            shape: Shape {
+                offsets: Offset::ZERO..Offset(1),
+                segment_size: size as u32,
+                wanted: Some(0..size),
+            },
+        };
+        cache.request(download, 0);
+    }
+    assert!(cache.start_download(1, 0).is_some());
+    assert_eq!(cache.on_downloaded(1, Ok(bytes), 0).unwrap().result, Ok(size));
+    assert!(cache.start_download(2, 100_000).is_none());
+    assert!(cache.start_download(2, 300_000).is_some());
 }
 
 #[test]
