@@ -148,7 +148,17 @@ impl World {
         let is_given_up = self.model.tiered.topics.get(&id.topic_id).is_some_and(|topic| topic.was_disabled);
         match self.missing_offset(leader, id, Uploads::Readable) {
             Some(offset) if needed.contains(&offset) && !is_given_up => {
-                Err(format!("node {leader} needs it for offset {offset}"))
+                // A crash can undo a move of the log start offset whose deletion is already in the metadata's log.
+                let end = segment.end_offset.plus(1);
+                let is_expired = |log: &Log| {
+                    offset == log.start_offset().0.max(self.model.tiered.expired_end(&id))
+                        && self.has_expired(leader, id, log, end)
+                };
+                if !self.replica_log(leader, &id).is_some_and(is_expired) {
+                    return Err(format!("node {leader} needs it for offset {offset}"));
+                }
+                self.model.tiered.expire(id, end.0);
+                Ok(())
             }
             _ => Ok(()),
         }
@@ -168,6 +178,11 @@ impl World {
         }
         let local_start = log.first_segment_base().0;
         let start = log.start_offset().0;
+        // A log whose epoch file was lost gets its older epochs from the remote segments, and is checked then.
+        let lacks_epochs = log.epochs().entries().first().is_some_and(|first| first.1.0 > start);
+        if lacks_epochs && !self.model.tiered.local_starts.contains_key(&(id, machine)) {
+            return;
+        }
         let is_empty = log.size() == 0;
         let before = self.model.tiered.local_starts.insert((id, machine), local_start);
         if before == Some(local_start) || local_start <= start {
@@ -199,11 +214,13 @@ impl World {
         if self.is_tiered_and_intact(&id) {
             // A follower takes the offset from its leader, whose turn may not have ended yet.
             let has_expired = |(mover, log): (MachineIndex, &Log)| {
-                log.start_offset().0 >= start && self.has_expired(mover, id, log)
+                log.start_offset().0 >= start && self.has_expired(mover, id, log, log.start_offset())
             };
             if !self.logs_of(id).any(has_expired) {
                 let topic = &self.model.tiered.topics[&id.topic_id];
-                let prefix = self.replica_log(machine, &id).map(|log| self.deleted_prefix(machine, id, log));
+                let prefix = self
+                    .replica_log(machine, &id)
+                    .map(|log| self.deleted_prefix(machine, id, log, Offset(start)));
                 let text = format!(
                     "{id} on node {machine} starts at {start}, within its retention: {prefix:?} of {topic:?}"
                 );
@@ -214,14 +231,19 @@ impl World {
         self.model.tiered.expire(id, start);
     }
 
-    fn has_expired(&self, machine: MachineIndex, id: TopicIdPartition, log: &Log) -> bool {
+    fn has_expired(&self, machine: MachineIndex, id: TopicIdPartition, log: &Log, start: Offset) -> bool {
         let topic = &self.model.tiered.topics[&id.topic_id];
-        topic.was_disabled || topic.retention.expires(self.deleted_prefix(machine, id, log))
+        topic.was_disabled || topic.retention.expires(self.deleted_prefix(machine, id, log, start))
     }
 
-    /// Describes the records before the log start offset. Their age is known only if the last one was uploaded.
-    fn deleted_prefix(&self, machine: MachineIndex, id: TopicIdPartition, log: &Log) -> Prefix {
-        let start = log.start_offset();
+    /// Describes the records before `start`. Their age is known only if the last one was uploaded.
+    fn deleted_prefix(
+        &self,
+        machine: MachineIndex,
+        id: TopicIdPartition,
+        log: &Log,
+        start: Offset,
+    ) -> Prefix {
         let segments = self.model.tiered.segments.of(&id).iter();
         let uploaded = segments.filter_map(|known| self.bucket.history.get(&known.segment.id));
         let batches = uploaded.flat_map(|bytes| Batches::new(bytes).flatten());

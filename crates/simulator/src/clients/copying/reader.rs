@@ -73,7 +73,7 @@ impl CommittedReader {
                 let max_bytes = if !is_hurried && api.random.one_in(3) { 300 } else { 1 << 20 };
                 api.send(12, committed_fetch(TOPIC, index as i32, position.offset, max_bytes));
             }
-            _ => requests::create_topics(api, &[TOPIC]),
+            _ => requests::create_topics(api, &[TOPIC], 1024),
         }
         api.wake_in(REQUEST_TIMEOUT);
     }

@@ -277,7 +277,7 @@ impl OffsetQuestion {
 
 /// Creates these topics and the two internal topics. In runs where disks can lose unsynced data, all are
 /// configured to flush before they acknowledge.
-pub fn create_topics(api: &mut ClientContext<'_>, names: &[&str]) {
+pub fn create_topics(api: &mut ClientContext<'_>, names: &[&str], segment_bytes_min: u64) {
     let replicas = api.model.nodes.min(3);
     let mut topic = |name: &str, partitions: i64, may_be_uncleaned: bool| {
         let is_tiered = may_be_uncleaned && api.model.tiered.is_used;
@@ -294,7 +294,7 @@ pub fn create_topics(api: &mut ClientContext<'_>, names: &[&str]) {
         configs.extend((!api.model.is_lossless).then_some(("flush.messages", "1")));
         let mut configs = Vec::from_iter(configs.into_iter().map(|(name, value)| (name, value.to_owned())));
         if is_tiered {
-            crate::tiered::setup::tier(&mut configs, 1024 + api.random.below(2000), api.random);
+            crate::tiered::setup::tier(&mut configs, segment_bytes_min + api.random.below(2000), api.random);
         }
         let config = |(name, value): (&str, String)| CreatableTopicConfig {
             name: name.into(),

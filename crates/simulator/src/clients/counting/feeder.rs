@@ -31,7 +31,8 @@ impl Program for Feeder {
         self.call.give_up(api);
         if !api.model.exactly_once.is_ready {
             self.call.begin(api, Target::AnyNode);
-            return create_topics(api, &[INPUTS[0], INPUTS[1], CHANGELOG, OUTPUT]);
+            // The batches of a task must fit into a segment.
+            return create_topics(api, &[INPUTS[0], INPUTS[1], CHANGELOG, OUTPUT], 8000);
         }
         if self.batches_after_faults == LAST_BATCHES {
             return;
