@@ -153,7 +153,8 @@ fn every_config_takes_effect_or_is_listed_as_without_effect() {
 
 /// The dynamic broker configs that take effect at runtime. Topic defaults are not listed, because shards always look up
 /// their current values. These configs are implemented in the broker's `cleaner`, `cluster`, `dynamic_configs`,
-/// `directories` and `throttles` modules, in the controller's `balancing`, and in the server's `dynamic_listeners`, `sasl_listeners` and `transport`.
+/// `directories`, `remote` and `throttles` modules, in the controller's `balancing`, and in the server's
+/// `dynamic_listeners`, `sasl_listeners` and `transport`.
 const WHILE_RUNNING: &[&str] = &[
     "barnabas.balancer.broker.gone.ms",
     "barnabas.balancer.bytes.per.second",
@@ -164,6 +165,7 @@ const WHILE_RUNNING: &[&str] = &[
     "barnabas.balancer.moves.per.broker",
     "config.providers",
     "cordoned.log.dirs",
+    "follower.fetch.last.tiered.offset.enable",
     "follower.replication.throttled.rate",
     "group.consumer.assignment.interval.ms",
     "group.share.assignment.interval.ms",
@@ -182,6 +184,12 @@ const WHILE_RUNNING: &[&str] = &[
     "max.connections.per.ip",
     "max.connections.per.ip.overrides",
     "producer.id.expiration.ms",
+    "remote.list.offsets.request.timeout.ms",
+    "remote.log.manager.copier.thread.pool.size",
+    "remote.log.manager.copy.max.bytes.per.second",
+    "remote.log.manager.expiration.thread.pool.size",
+    "remote.log.manager.fetch.max.bytes.per.second",
+    "remote.log.reader.threads",
     "replica.alter.log.dirs.io.max.bytes.per.second",
     "sasl.enabled.mechanisms",
     "sasl.jaas.config",
