@@ -108,7 +108,8 @@ class Kcat:
         huge = b"x" * 3_000_000
         arguments, stdin, expected = {
             "unknown-topic": (("-C", "-t", f"{self.name}.nowhere", "-e"), b"", "Unknown topic"),
-            "invalid-topic": (("-P", "-t", "not a name!"), b"x\n", "Invalid topic"),
+            # A producer says "Unknown topic" instead if the metadata arrives before it has read its input.
+            "invalid-topic": (("-L", "-t", "not a name!"), b"", "Invalid topic"),
             "too-large": (("-P", "-t", f"{self.name}.none", "-X", "message.max.bytes=10000000", "-X", "compression.type=none"),
                           huge + b"\n", "Message size too large"),
             "out-of-range": (("-C", "-t", f"{self.name}.none", "-p", "0", "-o", "1000000000", "-e", "-X",
@@ -118,7 +119,7 @@ class Kcat:
         if arguments is None:
             raise NotApplicable("rejoins by itself")
         done = self.run(*arguments, stdin=stdin)
-        text = done.stderr.decode()
+        text = (done.stdout + done.stderr).decode()
         if expected.lower() not in text.lower():
             raise Failure(f"exit {done.returncode}: {text}")
         return expected
