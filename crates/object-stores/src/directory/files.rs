@@ -3,7 +3,7 @@
 //! The root is never created: if it is missing, a volume is probably not mounted, and data would go to the wrong disk.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
+use std::io::{self, ErrorKind, Read, Seek, SeekFrom};
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::pieces::{PIECE_BYTES, PieceWriter};
 use super::unique_name;
 use crate::error::refuse;
 use crate::{Content, Error, Object, Result};
@@ -18,8 +19,6 @@ use crate::{Content, Error, Object, Result};
 const PARTIAL_PREFIX: &str = ".barnabas-partial-";
 /// A partial file that was not written for this long belongs to a process that has died.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 3600);
-/// Small enough to stay in the processor's cache between the read and the write.
-const BUFFER_BYTES: u64 = 256 << 10;
 const NAMING_ATTEMPTS_MAX: u32 = 100;
 
 pub enum Condition {
@@ -47,13 +46,12 @@ impl Drop for Partial {
 
 impl Files<'_> {
     pub fn put(&self, key: &str, content: &Content, condition: Condition) -> Result<()> {
-        let mut partial = self.create_partial()?;
-        let mut buffer = vec![0; content.size().min(BUFFER_BYTES) as usize];
-        for position in (0..content.size()).step_by(BUFFER_BYTES as usize) {
+        let partial = self.create_partial()?;
+        let mut writer = PieceWriter::new(&partial.file, content.size());
+        for position in (0..content.size()).step_by(PIECE_BYTES) {
             self.stop_if_cancelled()?;
-            let piece = &mut buffer[..(content.size() - position).min(BUFFER_BYTES) as usize];
-            content.read(piece, position)?;
-            partial.file.write_all(piece).map_err(|error| self.explain("write", key, error))?;
+            content.read(writer.piece(position), position)?;
+            writer.write(position).map_err(|error| self.explain("write", key, error))?;
         }
         self.publish(&partial, key, condition)
     }

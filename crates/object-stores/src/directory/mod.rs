@@ -2,6 +2,7 @@
 //! does not wait beyond its deadline, and no runtime waits for the thread when it shuts down.
 
 mod files;
+mod pieces;
 
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Range;

@@ -22,6 +22,16 @@ async fn it_keeps_the_contract_and_leaves_nothing_behind() {
 }
 
 #[tokio::test]
+async fn large_objects_are_whole_whatever_their_alignment() {
+    let (_root, store) = directory();
+    for size in [(2 << 20) - 1, 2 << 20, (2 << 20) + 1, (4 << 20) + 4096] {
+        let bytes: Vec<u8> = (0..size).map(|at| (at % 251) as u8).collect();
+        store.put("a", bytes.clone(), TIMEOUT).await.unwrap();
+        assert!(store.get("a", None, TIMEOUT).await.unwrap() == bytes, "{size}");
+    }
+}
+
+#[tokio::test]
 async fn a_missing_root_is_not_an_empty_store() {
     let (root, store) = directory();
     root.close().unwrap();
