@@ -18,12 +18,14 @@ use crate::transport::{TlsSession, with_buffer};
 const BUFFERS_MAX: usize = 64;
 /// The maximum number of bytes per `sendfile` call, so that one client cannot monopolize the thread.
 const SENDFILE_MAX: u64 = 1 << 20;
+/// How many bytes from memory one flush sends. Copying megabytes at once would delay the thread's other clients.
+const FLUSH_BYTES_MAX: usize = 256 << 10;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum FlushStatus {
     /// All queued output has been handed to the kernel.
     Done,
-    /// The socket's send buffer is full.
+    /// The socket's send buffer is full, or the connection has had its share. It continues when epoll reports space.
     Full,
     /// The next file range to send is not in the page cache. A disk thread must load it first.
     Cold,
@@ -75,10 +77,11 @@ impl Output {
     /// Sends as much as the socket accepts. After any error the connection must be closed. A file that turns out to be
     /// shorter than its queued range is such an error too.
     pub fn flush(&mut self, socket: BorrowedFd<'_>) -> io::Result<FlushStatus> {
+        let mut budget = FLUSH_BYTES_MAX;
         loop {
             let sent = match self.chunks.front() {
                 None => return Ok(FlushStatus::Done),
-                Some(Chunk::Bytes(_)) => self.send_bytes(socket)?,
+                Some(Chunk::Bytes(_)) => budget > 0 && self.send_bytes(socket, &mut budget)?,
                 Some(Chunk::File(slice)) => {
                     let slice = slice.clone();
                     match slice.file.raw_fd() {
@@ -103,10 +106,14 @@ impl Output {
 
     /// Like `flush`, for a connection with TLS. It encrypts a piece only when the one before is sent.
     pub fn flush_encrypted(&mut self, socket: &TcpStream, tls: &mut TlsSession) -> io::Result<FlushStatus> {
+        let queued_before = self.queued_bytes;
         with_buffer(|buffer| {
             while tls.send(socket)? {
                 if self.chunks.is_empty() {
                     return Ok(FlushStatus::Done);
+                }
+                if queued_before - self.queued_bytes >= FLUSH_BYTES_MAX {
+                    break;
                 }
                 match self.take(buffer)? {
                     0 => return Ok(FlushStatus::Cold),
@@ -145,14 +152,19 @@ impl Output {
     }
 
     /// Sends the in-memory chunks at the front of the queue. Returns false if the socket's send buffer is full.
-    fn send_bytes(&mut self, socket: BorrowedFd<'_>) -> io::Result<bool> {
+    fn send_bytes(&mut self, socket: BorrowedFd<'_>, budget: &mut usize) -> io::Result<bool> {
         let empty: &[u8] = &[];
         let mut pieces = [IoSlice::new(empty); BUFFERS_MAX];
         let mut count = 0;
+        let mut left = *budget;
         for (piece, chunk) in pieces.iter_mut().zip(&self.chunks) {
             let Chunk::Bytes(bytes) = chunk else { break };
-            *piece = IoSlice::new(bytes);
+            *piece = IoSlice::new(&bytes[..bytes.len().min(left)]);
+            left -= piece.len();
             count += 1;
+            if left == 0 {
+                break;
+            }
         }
         let result = if count == 1 {
             rustix::net::send(socket, &pieces[0], rustix::net::SendFlags::NOSIGNAL)
@@ -162,6 +174,7 @@ impl Output {
         match result {
             Ok(sent) => {
                 self.consume(sent);
+                *budget -= sent;
                 Ok(true)
             }
             Err(Errno::AGAIN) => Ok(false),
@@ -329,6 +342,19 @@ mod tests {
         let bytes = reading.join().unwrap();
         assert!(flushed.is_err() || output.is_empty() && output.queued_bytes() == 0);
         flushed.map(|()| bytes)
+    }
+
+    #[test]
+    fn one_flush_sends_only_a_share_of_a_large_response() {
+        let (socket, _peer) = std::os::unix::net::UnixStream::pair().unwrap();
+        rustix::net::sockopt::set_socket_send_buffer_size(&socket, 1 << 20).unwrap();
+        socket.set_nonblocking(true).unwrap();
+        let mut output = Output::default();
+        output.push(Chunk::Bytes(vec![1; 100].into()));
+        output.push(Chunk::Bytes(vec![2; FLUSH_BYTES_MAX].into()));
+        assert_eq!(output.flush(socket.as_fd()).unwrap(), FlushStatus::Full);
+        assert_eq!(output.queued_bytes(), 100);
+        assert_eq!(output.flush(socket.as_fd()).unwrap(), FlushStatus::Done);
     }
 
     #[test]
