@@ -10,9 +10,11 @@ use tiering::store::{StoreError, StoreRequest};
 use tiering::{Change, RemoteSegment, SegmentState};
 use types::{TopicIdPartition, Uuid};
 
+use super::Remote;
 use super::check::leader_view;
 use super::job::{Job, JobId, JobKind};
 use super::status::Activity;
+use super::tracked::Tracked;
 use crate::shard::{Shard, Turn};
 
 /// The segments of one write, and of one call. S3 deletes up to 1,000 objects with one request.
@@ -29,6 +31,18 @@ pub(super) struct Expiry {
 
 fn updates(ids: impl IntoIterator<Item = Uuid>, state: SegmentState) -> Vec<Change> {
     ids.into_iter().map(|id| Change::Update { id, state, custom_metadata: None }).collect()
+}
+
+impl Remote {
+    /// Whether the store may still have records of a partition that is no longer tiered. Its log must not be compacted
+    /// then: if it were tiered again, those copies would bring back what the cleaner has removed.
+    pub fn may_have_copies(&self, id: &TopicIdPartition) -> bool {
+        let Some(tracked) = self.partitions.get(id).filter(|tracked| tracked.feed.is_some()) else {
+            return false;
+        };
+        let is_kept = |segment: &RemoteSegment| segment.state < SegmentState::DeleteStarted;
+        !tracked.is_loaded || tracked.remote.segments().iter().any(is_kept)
+    }
 }
 
 impl Shard {
@@ -104,17 +118,26 @@ impl Shard {
         let is_abandoned = |segment: &RemoteSegment| {
             Some(segment.id) != current && waited_ms > settings.timeout_ms(segment.size.into())
         };
-        if tracked.is_topic_deleted {
+        let all = |tracked: &Tracked| {
             let all = tracked.remote.segments().iter();
             let unneeded =
                 all.filter(|segment| segment.state == SegmentState::CopyFinished || is_abandoned(segment));
-            return Some(unneeded.take(SEGMENTS_MAX).map(|segment| segment.id).collect());
+            unneeded.take(SEGMENTS_MAX).map(|segment| segment.id).collect()
+        };
+        if tracked.is_topic_deleted {
+            return Some(all(tracked));
         }
         let partition = self.partitions.get(&id).filter(|partition| !partition.offline)?;
         tracked.update_chain(&partition.log.stored);
         let view = leader_view(tracked, partition, turn.now.wall_ms);
-        (!view.is_outdated())
-            .then(|| view.unneeded(is_abandoned).take(SEGMENTS_MAX).map(|segment| segment.id).collect())
+        if view.is_outdated() {
+            return None;
+        }
+        // The cleaner waits for this: see `Remote::may_have_copies`.
+        if partition.config.cleanup_policy.compact && !partition.log.stored.is_tiered() {
+            return Some(all(tracked));
+        }
+        Some(view.unneeded(is_abandoned).take(SEGMENTS_MAX).map(|segment| segment.id).collect())
     }
 
     pub(super) fn on_objects_deleted(&mut self, turn: &mut Turn, job: JobId, result: Result<(), StoreError>) {

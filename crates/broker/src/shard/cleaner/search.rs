@@ -46,6 +46,9 @@ impl Shard {
 
     /// Returns the part of this partition's log that a pass could clean right now.
     pub(super) fn cleanable(&mut self, turn: &mut Turn, id: &TopicIdPartition) -> Option<Cleanable> {
+        if self.remote.may_have_copies(id) {
+            return None;
+        }
         let (slot, now_ms) = (self.partitions.slot(id)?, turn.now.wall_ms);
         let partition = self.partitions.at_mut(slot).filter(|partition| partition.may_be_cleaned())?;
         let log = &mut partition.log.stored;

@@ -1,5 +1,6 @@
 //! Tiered storage in a cluster of three nodes. A test that names a public bug report repeats its situation.
 
+mod compaction;
 mod deletion;
 mod outages;
 mod reads;
