@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use bytes::Bytes;
 use protocol::RecordsPart;
+use records::Batches;
 
 /// A request with its deadline. Exactly one `StoreReply` with the same id follows, unless the node stops.
 #[derive(Debug)]
@@ -31,7 +32,30 @@ pub enum StoreRequest {
 pub struct StoreReply {
     pub id: u64,
     /// The bytes of a `Get`. Other requests have none.
-    pub result: Result<Bytes, StoreError>,
+    pub result: Result<Body, StoreError>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Body {
+    pub bytes: Bytes,
+    /// True if the bytes are known to be whole batches with the right CRCs.
+    pub(crate) has_valid_crcs: bool,
+}
+
+impl Body {
+    /// Checks the CRCs if the bytes are batches. Called on another thread, this saves the shard that work.
+    pub fn checked(bytes: Bytes) -> Body {
+        let batches = Batches::new(&bytes).map_while(Result::ok);
+        let valid = batches.take_while(|batch| batch.verify_crc().is_ok());
+        let valid_bytes: usize = valid.map(|batch| batch.bytes().len()).sum();
+        Body { has_valid_crcs: valid_bytes == bytes.len(), bytes }
+    }
+}
+
+impl From<Bytes> for Body {
+    fn from(bytes: Bytes) -> Body {
+        Body { bytes, has_valid_crcs: false }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -42,7 +42,7 @@ impl Upload {
             format_epochs(&files.epochs).into_bytes(),
             files.transaction_index,
         ];
-        let manifest = Manifest::plain(summary.size, indexes.each_ref().map(|index| index.len() as u32));
+        let manifest = Manifest::with_checksums(summary.size, indexes.each_ref().map(Vec::as_slice));
         Some(Upload { segment, log: files.log, indexes: indexes.concat().into(), manifest })
     }
 }

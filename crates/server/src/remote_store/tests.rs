@@ -40,7 +40,7 @@ fn submit(store: &RemoteStore, timeout_ms: i64, request: StoreRequest) -> mpsc::
 fn call(store: &RemoteStore, request: StoreRequest) -> Result<Bytes, StoreError> {
     let reply = submit(store, 120_000, request).recv().unwrap();
     assert_eq!(reply.id, 7);
-    reply.result
+    reply.result.map(|body| body.bytes)
 }
 
 fn get(key: &str, is_compressed: bool) -> StoreRequest {

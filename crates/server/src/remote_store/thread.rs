@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use object_stores::{Content, Error, Location, Store};
 use protocol::RecordsPart;
-use tiering::store::{StoreCall, StoreError, StoreReply, StoreRequest};
+use tiering::store::{Body, StoreCall, StoreError, StoreReply, StoreRequest};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::{OnceCell, oneshot};
 
@@ -93,16 +93,16 @@ impl Client {
         self.store.get_or_try_init(open).await
     }
 
-    async fn run(&self, request: StoreRequest, timeout: Duration) -> Result<Bytes, StoreError> {
+    async fn run(&self, request: StoreRequest, timeout: Duration) -> Result<Body, StoreError> {
         let store = self.store().await.map_err(convert)?;
         let done = match request {
             StoreRequest::Put { key, parts } => store.put(&key, content(parts), timeout).await,
             StoreRequest::Delete { keys } => store.delete(&keys, timeout).await,
             StoreRequest::Get { key, range, is_compressed } => {
-                return get(store, &key, range, is_compressed, timeout).await;
+                return get(store, &key, range, is_compressed, timeout).await.map(Body::checked);
             }
         };
-        done.map(|()| Bytes::new()).map_err(convert)
+        done.map(|()| Body::default()).map_err(convert)
     }
 }
 

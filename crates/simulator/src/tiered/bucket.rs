@@ -224,7 +224,7 @@ impl World {
             }
         }
         if let Some(Caller { machine, life, actor, id }) = caller {
-            let what = NodeEvent::Stored(Box::new(StoreReply { id, result }));
+            let what = NodeEvent::Stored(Box::new(StoreReply { id, result: result.map(Into::into) }));
             let after = self.bucket.latency();
             self.schedule(after, WorldEvent::InNode { machine, life, actor, what });
         }

@@ -28,7 +28,7 @@ pub struct AbortedTransaction {
 }
 
 impl AbortedTransaction {
-    pub(crate) fn encode(&self) -> [u8; ENTRY] {
+    pub fn encode(&self) -> [u8; ENTRY] {
         let mut out = [0; ENTRY];
         let (version, numbers) = out.split_at_mut(2);
         version.copy_from_slice(&VERSION.to_be_bytes());

@@ -2,6 +2,7 @@
 
 use std::ops::Range;
 
+use records::crc32c;
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
@@ -38,6 +39,8 @@ pub struct Manifest {
     /// Present if the `.log` object is compressed.
     frames: Option<Frames>,
     indexes: Indexes,
+    /// The CRC-32C of each index, in the order of [`IndexKind`]. Kafka's plugin writes none.
+    index_crcs: Option<[u32; 5]>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +72,14 @@ struct Body {
     chunk_index: ChunkIndex,
     segment_indexes: Indexes,
     compression: bool,
+    remote_log_segment_metadata: Option<Description>,
+}
+
+/// Kafka's plugin writes this object but never reads it, so it is the place for fields that the plugin does not know.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Description {
+    barnabas_index_crcs: Option<[u32; 5]>,
 }
 
 #[derive(Deserialize)]
@@ -93,7 +104,13 @@ impl Manifest {
         });
         let transaction = (transaction.size > 0).then_some(transaction);
         let indexes = Indexes { offset, timestamp, producer_snapshot, leader_epoch, transaction };
-        Manifest { log_size, chunk_size: PLAIN_CHUNK_BYTES, frames: None, indexes }
+        Manifest { log_size, chunk_size: PLAIN_CHUNK_BYTES, frames: None, indexes, index_crcs: None }
+    }
+
+    /// Like `plain`, with a checksum of each index.
+    pub fn with_checksums(log_size: u32, indexes: [&[u8]; 5]) -> Manifest {
+        let manifest = Manifest::plain(log_size, indexes.map(|index| index.len() as u32));
+        Manifest { index_crcs: Some(indexes.map(crc32c)), ..manifest }
     }
 
     /// The object's bytes. The arguments are for people and tools that look into the bucket; no broker reads them.
@@ -112,7 +129,7 @@ impl Manifest {
         let final_chunk_size = self.log_size.checked_sub(1).map_or(0, |last| last % self.chunk_size + 1);
         let epochs: Map<String, Value> =
             segment.epochs.iter().map(|(epoch, offset)| (epoch.to_string(), offset.0.into())).collect();
-        let manifest = json!({
+        let mut manifest = json!({
             "version": VERSION,
             "chunkIndex": {
                 "type": "fixed",
@@ -140,6 +157,9 @@ impl Manifest {
                 "txnIdxEmpty": segment.is_transaction_index_empty,
             },
         });
+        if let Some(crcs) = self.index_crcs {
+            manifest["remoteLogSegmentMetadata"]["barnabasIndexCrcs"] = json!(crcs);
+        }
         manifest.to_string().into_bytes()
     }
 
@@ -165,7 +185,12 @@ impl Manifest {
             }
             _ => return Err(invalid("its chunks are neither plain nor compressed")),
         };
-        Ok(Manifest { log_size, chunk_size, frames, indexes: body.segment_indexes })
+        let index_crcs = body.remote_log_segment_metadata.and_then(|segment| segment.barnabas_index_crcs);
+        Ok(Manifest { log_size, chunk_size, frames, indexes: body.segment_indexes, index_crcs })
+    }
+
+    pub fn index_crc(&self, kind: IndexKind) -> Option<u32> {
+        self.index_crcs.map(|crcs| crcs[kind as usize])
     }
 
     /// Where an index lies in the `.indexes` object. `None` means that it has no bytes: a segment without aborts has no

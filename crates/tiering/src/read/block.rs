@@ -33,7 +33,7 @@ pub(super) struct Selection {
 
 impl Block {
     /// Fails unless the bytes are whole batches in order, within `offsets`.
-    pub fn new(bytes: Bytes, offsets: Range<Offset>) -> Result<Block, String> {
+    pub fn new(bytes: Bytes, offsets: Range<Offset>, has_valid_crcs: bool) -> Result<Block, String> {
         let mut marks: Vec<(Offset, usize)> = Vec::new();
         let mut end_offset = offsets.start;
         let mut position = 0;
@@ -49,7 +49,7 @@ impl Block {
             if marks.last().is_none_or(|last| position - last.1 >= MARK_INTERVAL) {
                 marks.push((batch.base_offset(), position));
             }
-            if batch.verify_crc().is_err() {
+            if !has_valid_crcs && batch.verify_crc().is_err() {
                 corrupt.push(batch.base_offset());
             }
             end_offset = batch.next_offset();

@@ -8,12 +8,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
-use bytes::Bytes;
 use types::{TopicIdPartition, Uuid};
 
 use super::Miss;
 use super::content::{Content, Part, Shape};
-use crate::store::{StoreError, StoreRequest};
+use crate::store::{Body, StoreError, StoreRequest};
 
 const BLOCK_BYTES_MAX: u64 = 4 << 20;
 /// How long a block is protected at most, and how long after a read that has not reached its end.
@@ -188,7 +187,7 @@ impl Cache {
 
     /// Stores a part that needs no download, because it has no bytes.
     pub(super) fn insert_empty(&mut self, download: &Download, now_us: u64) -> Result<(), String> {
-        let content = Content::decode(download.key.1, &download.shape, Bytes::new(), self.block_bytes())?;
+        let content = Content::decode(download.key.1, &download.shape, Body::default(), self.block_bytes())?;
         self.insert(download, State::Ready(content), ENTRY_BYTES, now_us);
         Ok(())
     }
@@ -245,7 +244,7 @@ impl Cache {
     pub fn on_downloaded(
         &mut self,
         id: u64,
-        result: Result<Bytes, StoreError>,
+        result: Result<Body, StoreError>,
         now_us: u64,
     ) -> Option<Downloaded> {
         let download = self.running.remove(&id)?;
@@ -256,11 +255,11 @@ impl Cache {
     fn store(
         &mut self,
         download: &Download,
-        result: Result<Bytes, StoreError>,
+        result: Result<Body, StoreError>,
         now_us: u64,
     ) -> Result<u64, String> {
-        let size = result.as_ref().map_or(0, Bytes::len);
-        let decode = |bytes| Content::decode(download.key.1, &download.shape, bytes, self.block_bytes());
+        let size = result.as_ref().map_or(0, |body| body.bytes.len());
+        let decode = |body| Content::decode(download.key.1, &download.shape, body, self.block_bytes());
         match result.map_err(|error| error.to_string()).and_then(decode) {
             Ok(content) => {
                 let bytes = content.memory_size(size) as u64 + ENTRY_BYTES;

@@ -3,13 +3,14 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use records::crc32c;
 use storage::{AbortedTransaction, ProducerState, decode_snapshot, parse_epochs};
 use types::{LeaderEpoch, Offset};
 
 use super::block::Block;
 use super::indexes::{BlockTable, TimeTable};
 use crate::layout::Manifest;
+use crate::store::Body;
 
 /// A part of a remote segment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,15 +42,21 @@ pub(super) struct Shape {
     pub segment_size: u32,
     /// The wanted bytes within the download. A compressed object gives whole chunks, which begin earlier.
     pub wanted: Option<Range<u64>>,
+    /// The checksum of the wanted bytes, if the manifest has one.
+    pub crc: Option<u32>,
 }
 
 impl Content {
-    pub fn decode(part: Part, shape: &Shape, mut bytes: Bytes, block_bytes: u32) -> Result<Content, String> {
+    pub fn decode(part: Part, shape: &Shape, body: Body, block_bytes: u32) -> Result<Content, String> {
+        let mut bytes = body.bytes.clone();
         if let Some(wanted) = &shape.wanted {
             if wanted.end > bytes.len() as u64 {
                 return Err("it is shorter than its manifest says".to_owned());
             }
             bytes = bytes.slice(wanted.start as usize..wanted.end as usize);
+        }
+        if shape.crc.is_some_and(|crc| crc != crc32c(&bytes)) {
+            return Err("an index has a wrong CRC".to_owned());
         }
         let base = shape.offsets.start;
         Ok(match part {
@@ -70,7 +77,10 @@ impl Content {
                 Content::Producers(ProducerState::new(entries, 0, i64::MAX))
             }
             Part::Epochs => Content::Epochs(parse_epochs(&bytes)?),
-            Part::Block(_) => Content::Block(Block::new(bytes, shape.offsets.clone())?),
+            Part::Block(_) => {
+                let has_valid_crcs = body.has_valid_crcs && bytes.len() == body.bytes.len();
+                Content::Block(Block::new(bytes, shape.offsets.clone(), has_valid_crcs)?)
+            }
         })
     }
 

@@ -302,7 +302,7 @@ impl<'a> Reader<'a> {
             object: keys.manifest,
             range: None,
             is_compressed: false,
-            shape: Shape { offsets, segment_size: segment.size, wanted: None },
+            shape: Shape { offsets, segment_size: segment.size, wanted: None, crc: None },
         };
         let kind = match part {
             Part::Manifest => return Ok(download),
@@ -323,7 +323,12 @@ impl<'a> Reader<'a> {
                 return Ok(download);
             }
         };
-        let range = self.manifest(segment)?.index_range(kind).unwrap_or(0..0);
+        let manifest = self.manifest(segment)?;
+        let range = manifest.index_range(kind).unwrap_or(0..0);
+        // The blocks themselves confirm the offset index, so records stay readable if it is damaged.
+        if kind != IndexKind::Offset {
+            download.shape.crc = manifest.index_crc(kind);
+        }
         download.shape.wanted = Some(0..range.end - range.start);
         download.object = keys.indexes;
         download.range = Some(range);

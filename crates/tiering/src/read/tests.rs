@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use platform::Random;
 use records::{BatchBuilder, BatchOptions, Batches};
+use storage::AbortedTransaction;
 use testkit::fuzzing::{each_seed, mutate};
-use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, Uuid};
+use types::{LeaderEpoch, NodeId, Offset, ProducerId, TopicIdPartition, Uuid};
 
 use super::cache::Download;
 use super::content::{Part, Shape};
 use super::{Cache, Miss, Reader, TimeSearch};
 use crate::layout::{Manifest, ObjectKeys};
-use crate::store::{StoreError, StoreRequest};
+use crate::store::{Body, StoreError, StoreRequest};
 use crate::{Chain, Change, Lineage, RemoteLog, RemoteSegment, SegmentState};
 
 const PARTITION: TopicIdPartition = TopicIdPartition { topic_id: Uuid([1; 16]), partition: 0 };
@@ -24,6 +25,7 @@ struct Case {
     cache: Cache,
     /// The offsets of all records.
     offsets: Vec<i64>,
+    aborted: Vec<AbortedTransaction>,
     end: Offset,
     now_us: u64,
     downloaded: usize,
@@ -36,6 +38,7 @@ impl Case {
             remote: RemoteLog::default(),
             cache: Cache::new(capacity),
             offsets: Vec::new(),
+            aborted: Vec::new(),
             end: Offset::ZERO,
             now_us: 0,
             downloaded: 0,
@@ -79,11 +82,18 @@ impl Case {
             epochs: vec![(LeaderEpoch(0), base)].into(),
             custom_metadata: None,
         };
-        let manifest =
-            Manifest::plain(segment.size, [offset_index.len() as u32, time_index.len() as u32, 0, 0, 0]);
+        let aborted = AbortedTransaction {
+            producer_id: ProducerId(7),
+            first_offset: base,
+            last_offset: segment.end_offset,
+            last_stable_offset: self.end,
+        };
+        let indexes: [&[u8]; 5] = [&offset_index, &time_index, &[], &[], &aborted.encode()];
+        let manifest = Manifest::with_checksums(segment.size, indexes);
+        self.aborted.push(aborted);
         let keys = ObjectKeys::new("", "t", &PARTITION, &segment);
         self.objects.insert(keys.manifest, manifest.encode("t", &PARTITION, &segment, NodeId(1), 0).into());
-        self.objects.insert(keys.indexes, [offset_index, time_index].concat().into());
+        self.objects.insert(keys.indexes, indexes.concat().into());
         self.objects.insert(keys.log, log.into());
         let id = segment.id;
         self.remote.apply(Change::Add(segment));
@@ -123,7 +133,7 @@ impl Case {
             if key.ends_with(".log") {
                 self.downloaded += bytes.as_ref().map_or(0, Bytes::len);
             }
-            self.cache.on_downloaded(1, bytes.ok_or(StoreError::NotFound), self.now_us);
+            self.cache.on_downloaded(1, bytes.map(Body::checked).ok_or(StoreError::NotFound), self.now_us);
         }
         self.cache.drop_read_ahead();
     }
@@ -193,14 +203,54 @@ fn a_block_whose_reader_has_given_up_soon_makes_space_for_a_waiting_one() {
                 offsets: Offset::ZERO..Offset(1),
                 segment_size: size as u32,
                 wanted: Some(0..size),
+                crc: None,
             },
         };
         cache.request(download, 0);
     }
     assert!(cache.start_download(1, 0).is_some());
-    assert_eq!(cache.on_downloaded(1, Ok(bytes), 0).unwrap().result, Ok(size));
+    assert_eq!(cache.on_downloaded(1, Ok(bytes.into()), 0).unwrap().result, Ok(size));
     assert!(cache.start_download(2, 100_000).is_none());
     assert!(cache.start_download(2, 300_000).is_some());
+}
+
+#[test]
+fn a_flipped_bit_in_the_indexes_never_gives_a_wrong_result() {
+    let mut failures = 0;
+    for seed in 0..300 {
+        let random = &mut Random::new(seed);
+        let mut case = Case::new(random, 8192);
+        let (_, object) = case.objects.iter_mut().find(|(key, _)| key.ends_with(".indexes")).unwrap();
+        let mut bytes = object.to_vec();
+        let at = random.below(bytes.len() as u64) as usize;
+        bytes[at] ^= 1 << random.below(8);
+        *object = bytes.into();
+        let end = case.end;
+        let aborted = case.run(|reader| {
+            let mut found = Vec::new();
+            reader.aborted_transactions(Offset::ZERO..end, &mut found).map(|_| found)
+        });
+        match aborted {
+            Ok(aborted) => assert_eq!(aborted, case.aborted, "seed {seed}"),
+            Err(_) => failures += 1,
+        }
+        for offset in case.offsets.clone() {
+            let mut search = TimeSearch { timestamp: offset, from: Offset::ZERO };
+            let Ok(found) = case.run(|reader| reader.search(&mut search, 1 << 20)) else { break };
+            assert_eq!(found.map(|found| found.offset.0), Some(offset), "seed {seed}");
+        }
+    }
+    assert!(failures > 0);
+}
+
+#[test]
+fn a_batch_with_a_wrong_crc_is_not_served() {
+    let mut case = Case::new(&mut Random::new(1), 8192);
+    let (_, object) = case.objects.iter_mut().find(|(key, _)| key.ends_with(".log")).unwrap();
+    let mut bytes = object.to_vec();
+    *bytes.last_mut().unwrap() ^= 1;
+    *object = bytes.into();
+    assert_eq!(case.consume(Offset::ZERO, 1000), Err(Miss::Failed));
 }
 
 #[test]

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use object_stores::{Error, Store};
-use records::{Batch, Header};
-use tiering::layout::{Manifest, ObjectKeys, decompress};
+use records::{Batch, Header, crc32c};
+use tiering::layout::{IndexKind, Manifest, ObjectKeys, decompress};
 use tiering::{FormatError, RemoteSegment};
 
 use super::findings::Kind;
@@ -79,7 +79,24 @@ pub async fn check(
         }
     }
     if is_deep {
+        check_indexes(store, &keys.indexes, &manifest).await?;
         check_batches(store, segment, &keys.log, &manifest).await?;
+    }
+    Ok(())
+}
+
+async fn check_indexes(store: &Store, key: &str, manifest: &Manifest) -> Result<(), Damage> {
+    for kind in IndexKind::ALL {
+        let Some(crc) = manifest.index_crc(kind) else { continue };
+        let index = match manifest.index_range(kind) {
+            Some(range) => {
+                store.get(key, Some(range), TIMEOUT).await.map_err(|error| Damage::of_store(key, error))?
+            }
+            None => Default::default(),
+        };
+        if crc32c(&index) != crc {
+            return Err(Damage::new(Kind::Corrupt, key, "an index has a wrong CRC"));
+        }
     }
     Ok(())
 }

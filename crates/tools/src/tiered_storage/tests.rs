@@ -70,8 +70,8 @@ impl Bucket {
 
     fn write_objects(&self, number: u8) {
         let segment = self.segment(number);
-        let manifest =
-            Manifest::plain(segment.size, [1, 1, 1, 1, 0]).encode("t", &PARTITION, &segment, NodeId(1), 0);
+        let manifest = Manifest::with_checksums(segment.size, [&[0], &[0], &[0], &[0], &[]]);
+        let manifest = manifest.encode("t", &PARTITION, &segment, NodeId(1), 0);
         for (path, bytes) in self.paths(number).iter().zip([self.log(number), vec![0; 4], manifest]) {
             std::fs::create_dir_all(path.parent().unwrap()).unwrap();
             std::fs::write(path, bytes).unwrap();
@@ -141,6 +141,7 @@ async fn damaged_objects_are_errors() {
     // No CRC covers the base offset and the length of a batch.
     bucket.change(6, 0, |log| log[7] += 1);
     bucket.change(7, 0, |log| log[8] = 1);
+    bucket.change(8, 1, |indexes| indexes[2] = 1);
     let mut expected = vec![
         (Kind::MissingObject, "offsets 10 to 19"),
         (Kind::WrongSize, "offsets 20 to 29: it has 100 bytes instead of 730"),
@@ -154,6 +155,7 @@ async fn damaged_objects_are_errors() {
         (Kind::Corrupt, "offsets 50 to 59: at byte 657"),
         (Kind::Corrupt, "at byte 73: the batch has the offsets 61 to 61, outside of 62 to 69"),
         (Kind::Corrupt, "at byte 0: the batch reaches beyond the end"),
+        (Kind::Corrupt, "offsets 80 to 89: an index has a wrong CRC"),
     ]);
     let inspection = bucket.inspect(true).await;
     bucket.check(inspection, Some(10..90), &expected);

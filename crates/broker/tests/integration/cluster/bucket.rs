@@ -40,7 +40,7 @@ impl Bucket {
                 return None;
             }
         };
-        Some(StoreReply { id: call.id, result })
+        Some(StoreReply { id: call.id, result: result.map(Into::into) })
     }
 
     pub fn take_timeouts(&mut self, now: Time) -> Vec<(i32, usize, Event)> {
