@@ -34,6 +34,18 @@ impl Run {
         Run { world, random: random.fork(), writers, checker: Checker::default() }
     }
 
+    /// No backup expires in this run.
+    fn with_long_retention(seed: u64) -> Run {
+        let mut run = Run::new(&mut Random::new(seed));
+        run.world.0.borrow_mut().retention_ms = 7 * DAY_MS;
+        run.writers = (0..NODES).map(|node| (node, run.world.writer(node), 0)).collect();
+        run
+    }
+
+    fn repository(&self) -> Repository<World> {
+        Repository { bucket: self.world.clone(), key: None }
+    }
+
     fn pass(&mut self, ms: i64) -> Result<(), String> {
         for _ in 0..ms / STEP_MS {
             self.world.0.borrow_mut().now_ms += STEP_MS;
@@ -310,4 +322,22 @@ fn fuzz_a_damaged_manifest_is_an_error() {
         }
         let _ = decode::<Manifest>("key", &mutate(&compressed, random));
     });
+}
+
+#[test]
+fn a_clock_that_jumps_ahead_expires_no_backup_and_is_reported() {
+    let mut run = Run::with_long_retention(8);
+    while run.complete_backup().unwrap().summary.number < 4 {}
+    run.world.0.borrow_mut().clock_error_ms = 365 * DAY_MS;
+    run.pass_unchecked(5 * INTERVAL_MS);
+    run.world.0.borrow_mut().clock_error_ms = 0;
+    run.writers = (0..NODES).map(|node| (node, run.world.writer(node), 0)).collect();
+    run.pass_unchecked(5 * INTERVAL_MS);
+    let newest = block_on(run.repository().backup(None)).unwrap();
+    assert_eq!(newest.earlier[0].number, 1);
+    assert!(run.failures().iter().any(|failure| failure.contains("Synchronize the clocks")));
+    let now_ms = run.world.0.borrow().now_ms;
+    let mut compacted =
+        newest.partitions.iter().filter(|(id, _)| newest.name_of(**id).starts_with(COMPACTED));
+    assert!(compacted.all(|(_, backup)| backup.copy.begun_ms <= now_ms), "old values would stay for a year");
 }

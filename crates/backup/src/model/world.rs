@@ -29,6 +29,9 @@ pub const COMPACTED: &str = "compacted";
 pub struct State {
     pub random: Random,
     pub now_ms: i64,
+    /// What the wall clock shows more than `now_ms`.
+    pub clock_error_ms: i64,
+    pub retention_ms: i64,
     pub has_faults: bool,
     pub ignores_conditions: bool,
     pub identity: Uuid,
@@ -81,6 +84,8 @@ impl World {
         let mut state = State {
             random,
             now_ms: 1_000_000,
+            clock_error_ms: 0,
+            retention_ms: 4 * INTERVAL_MS,
             has_faults: false,
             ignores_conditions: false,
             identity: Uuid([7; 16]),
@@ -101,7 +106,7 @@ impl World {
             node_id,
             node_properties: Default::default(),
             interval_ms: INTERVAL_MS,
-            retention_ms: 4 * INTERVAL_MS,
+            retention_ms: self.0.borrow().retention_ms,
             object_bytes: 2000,
         };
         let random = self.0.borrow_mut().random.fork();
@@ -196,16 +201,16 @@ impl WritableBucket for World {
 
 impl Source for World {
     fn wall_ms(&self) -> i64 {
-        self.0.borrow().now_ms
+        self.monotonic_ms() + self.0.borrow().clock_error_ms
     }
 
     fn monotonic_ms(&self) -> i64 {
-        self.wall_ms()
+        self.0.borrow().now_ms
     }
 
     async fn sleep(&self, ms: i64) {
-        let end_ms = self.wall_ms() + ms;
-        while self.wall_ms() < end_ms {
+        let end_ms = self.monotonic_ms() + ms;
+        while self.monotonic_ms() < end_ms {
             pause().await;
         }
     }

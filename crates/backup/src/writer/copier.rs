@@ -83,8 +83,10 @@ impl<S: Source> Copier<'_, S> {
 
     /// What remains of the last backup. `None` if the copy begins at the log start.
     fn continuation(&self, location: &Location, base: &PartitionBackup) -> Option<Progress> {
+        // A copy that a wrong clock has dated far ahead has an unknown age, and counts as old.
+        let age_ms = |copy: &LogCopy, now_ms: i64| now_ms.saturating_sub(copy.begun_ms).saturating_abs();
         if let Some(draft) = &base.draft {
-            let is_old = self.source.wall_ms().saturating_sub(draft.begun_ms) > DRAFT_AGE_MAX_MS;
+            let is_old = age_ms(draft, self.source.wall_ms()) > DRAFT_AGE_MAX_MS;
             let is_useless = draft.extents.is_empty() || location.is_compacted && is_old;
             return (!is_useless).then(|| Progress::after(draft.clone(), true));
         }
@@ -92,7 +94,7 @@ impl<S: Source> Copier<'_, S> {
         // The bucket would keep every old value of a compacted topic, also those that a tombstone was meant to erase.
         let bytes_max = copy.first_bytes.map_or(u64::MAX, |first| first.saturating_mul(2));
         let has_doubled = copy.bytes() > bytes_max.max(self.settings.small_extent_bytes());
-        let is_old = self.time_ms.saturating_sub(copy.begun_ms) > self.settings.retention_ms;
+        let is_old = age_ms(&copy, self.time_ms) > self.settings.retention_ms;
         if location.is_compacted && (has_doubled || is_old) {
             return None;
         }

@@ -16,10 +16,23 @@ use crate::repository::Repository;
 const SWEEPS: i64 = 24;
 
 /// The backups that stay when one is added at `now_ms`. A backup expires when its *successor* is older than the
-/// retention, so neither a long outage nor a jump of the clock expires all of them. The newest complete one stays too.
-pub fn kept(mut backups: Vec<Summary>, now_ms: i64, retention_ms: i64) -> Vec<Summary> {
-    let is_recent = |summary: &Summary| now_ms.saturating_sub(summary.time_ms) < retention_ms;
-    let first_recent = backups.iter().position(is_recent).unwrap_or(backups.len());
+/// retention. The newest complete one stays too.
+///
+/// The times come from the clocks of different brokers, and a clock that jumps ahead looks like an outage. So the time
+/// between two backups counts as at most `gap_ms_max`, and no backup counts as later than its successor.
+pub fn kept(mut backups: Vec<Summary>, now_ms: i64, retention_ms: i64, gap_ms_max: i64) -> Vec<Summary> {
+    let mut first_recent = backups.len();
+    let mut successor_ms = now_ms;
+    let mut age_ms: i64 = 0;
+    for summary in backups.iter().rev() {
+        let time_ms = summary.time_ms.min(successor_ms);
+        age_ms = age_ms.saturating_add(successor_ms.saturating_sub(time_ms).min(gap_ms_max));
+        if age_ms >= retention_ms {
+            break;
+        }
+        first_recent -= 1;
+        successor_ms = time_ms;
+    }
     let complete = backups[..first_recent].iter().rposition(Summary::is_complete);
     backups.split_off(complete.unwrap_or(first_recent.saturating_sub(1)))
 }
@@ -73,12 +86,16 @@ mod tests {
 
     /// A negative time stands for an incomplete backup.
     fn check(times: &[i64], now_ms: i64, expected: &[i64]) {
+        check_with_gap(i64::MAX, times, now_ms, expected);
+    }
+
+    fn check_with_gap(gap_ms_max: i64, times: &[i64], now_ms: i64, expected: &[i64]) {
         let summary = |time: &i64| Summary {
             time_ms: time.abs(),
             partitions_behind: usize::from(*time < 0),
             ..Summary::default()
         };
-        let kept = kept(times.iter().map(summary).collect(), now_ms, 100);
+        let kept = kept(times.iter().map(summary).collect(), now_ms, 100, gap_ms_max);
         assert_eq!(kept, expected.iter().map(summary).collect::<Vec<_>>(), "{times:?} at {now_ms}");
     }
 
@@ -91,5 +108,15 @@ mod tests {
         check(&[10, 20, -30, -40], 9000, &[20, -30, -40]);
         check(&[-10, -20, -30], 125, &[-20, -30]);
         check(&[10, 20, 9000, 30], 40, &[10, 20, 9000, 30]);
+    }
+
+    #[test]
+    fn a_wrong_clock_neither_expires_backups_nor_keeps_them_forever() {
+        check_with_gap(40, &[10, 20, 30], 9000, &[10, 20, 30]);
+        let two_clocks = [10, 9015, 20, 9025, 30, 9035, 40, 9045, 50];
+        check_with_gap(40, &two_clocks, 9055, &two_clocks);
+        check_with_gap(40, &[10, 9000, 30, 60, 90, 120, 150], 180, &[60, 90, 120, 150]);
+        check_with_gap(40, &[9000, 9010, 5, 9030], 9040, &[9000, 9010, 5, 9030]);
+        check_with_gap(40, &[10, 20, 9000, 9030, 9060], 9090, &[20, 9000, 9030, 9060]);
     }
 }

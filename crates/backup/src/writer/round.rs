@@ -157,7 +157,7 @@ impl Round {
             partitions_behind: partitions.values().filter(|backup| backup.problem.is_some()).count(),
         };
         let earlier = self.base.iter().flat_map(|base| base.kept()).copied().collect();
-        let earlier = retention::kept(earlier, opening.time_ms, settings.retention_ms);
+        let earlier = retention::kept(earlier, opening.time_ms, settings.retention_ms, settings.gap_ms_max());
         Manifest { owner, summary, earlier, metadata: Snapshot { image }, partitions }
     }
 }

@@ -24,6 +24,9 @@ use crate::source::{Location, Source};
 const PARALLEL_UPLOADS: usize = 4;
 /// A writer whose clock is late still notices a round after this long.
 const IDLE_POLL_MS: i64 = 30_000;
+const HOUR_MS: i64 = 3_600_000;
+/// Clocks that differ by less are not reported, however short the interval is.
+const CLOCK_TOLERANCE_MS: i64 = 60_000;
 const OPENING: &str = "opening";
 
 #[derive(Clone, Debug)]
@@ -54,6 +57,11 @@ impl Settings {
     /// How long a round waits for a node, which needs some time for its last uploads.
     fn node_timeout_ms(&self) -> i64 {
         self.interval_ms + 2 * self.overtime_ms()
+    }
+
+    /// Retention takes a longer time between two backups for an outage or a wrong clock.
+    pub(super) fn gap_ms_max(&self) -> i64 {
+        self.interval_ms.saturating_mul(3).saturating_add(HOUR_MS)
     }
 
     fn poll_ms(&self) -> i64 {
@@ -174,6 +182,14 @@ impl<S: Source, B: WritableBucket> Writer<S, B> {
         if let Some(problem) = newest.as_ref().and_then(|newest| newest.problems().next()) {
             let count = text::plural(partitions_behind, "partition");
             self.status.failures.push(format!("the newest backup is behind in {count}. {problem}"));
+        }
+        let ahead_ms =
+            newest.as_ref().map_or(0, |newest| newest.summary.time_ms.saturating_sub(self.source.wall_ms()));
+        if ahead_ms > self.settings.interval_ms.max(CLOCK_TOLERANCE_MS) {
+            self.status.failures.push(format!(
+                "the newest backup is {} s ahead of this node's clock. Synchronize the clocks of the brokers",
+                ahead_ms / 1000
+            ));
         }
         self.round = Round::after(newest);
         Ok(())
