@@ -155,11 +155,7 @@ impl Source for LiveCluster {
         client::Error::check(response.error_code, None)?;
         if response.responses.is_empty() && response.throttle_time_ms > 0 {
             // A quota applies to the node's user. The next request waits until the throttle ends.
-            return Ok(Fetched::Batches {
-                bytes: Default::default(),
-                log_start_offset: -1,
-                high_watermark: -1,
-            });
+            return Ok(Fetched::Throttled);
         }
         let data = only(response.responses.into_iter().flat_map(|topic| topic.partitions))?;
         if data.error_code == ErrorCode::OffsetOutOfRange.code() {

@@ -32,6 +32,8 @@ pub enum Fetched {
         end_offset: i64,
     },
     OutOfRange,
+    /// A quota has emptied the response, so it says nothing about the log.
+    Throttled,
 }
 
 #[allow(async_fn_in_trait)]

@@ -11,7 +11,7 @@ use types::{Offset, Uuid};
 use super::invariants::Checker;
 use super::world::{COMPACTED, INTERVAL_MS, NODES, Task, World, advance, block_on};
 use super::{PLANTED, Planted};
-use crate::manifest::Manifest;
+use crate::manifest::{Manifest, PartitionId};
 use crate::repository::{Repository, decode};
 use crate::restore::{Directories, Found, Options, Plan};
 use crate::{Error, keys};
@@ -340,4 +340,31 @@ fn a_clock_that_jumps_ahead_expires_no_backup_and_is_reported() {
     let mut compacted =
         newest.partitions.iter().filter(|(id, _)| newest.name_of(**id).starts_with(COMPACTED));
     assert!(compacted.all(|(_, backup)| backup.copy.begun_ms <= now_ms), "old values would stay for a year");
+}
+
+#[test]
+fn a_throttled_fetch_does_not_hide_an_unclean_election() {
+    let mut run = Run::with_long_retention(9);
+    run.pass(10 * INTERVAL_MS).unwrap();
+    run.pass_unchecked(3 * INTERVAL_MS);
+    run.writers = (0..NODES).map(|node| (node, run.world.writer(node), 0)).collect();
+    let (id, end_offset, lost_ms) = {
+        let state = &mut *run.world.0.borrow_mut();
+        let (topic_id, (_, partitions)) =
+            state.topics.iter_mut().find(|(_, (name, _))| *name == "plain").unwrap();
+        let before = partitions[0].end_offset();
+        partitions[0].lose(1);
+        assert!(partitions[0].end_offset() < before);
+        let id = PartitionId::new(*topic_id, 0);
+        // A round that has begun would use the throttled fetch up.
+        state.objects.retain(|key, _| !key.starts_with(keys::ROUNDS));
+        state.throttled.insert(id);
+        (id, partitions[0].end_offset(), state.now_ms)
+    };
+    run.pass_unchecked(3 * INTERVAL_MS);
+    let newest = block_on(run.repository().backup(None)).unwrap();
+    let first = newest.kept().find(|summary| summary.time_ms > lost_ms).unwrap();
+    assert!(first.is_complete());
+    let manifest = block_on(run.repository().manifest(first)).unwrap();
+    assert_eq!(manifest.partitions[&id].copy.end_offset(), end_offset);
 }

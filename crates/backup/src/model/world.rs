@@ -1,7 +1,7 @@
 //! The simulated bucket, cluster and clock, and the scheduler of the writers.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::ops::Range;
 use std::pin::{Pin, pin};
@@ -18,6 +18,7 @@ use types::Uuid;
 
 use super::partition::Partition;
 use crate::error::{Error, Result};
+use crate::manifest::PartitionId;
 use crate::snapshot::IDENTITY_TOPIC;
 use crate::source::{Fetched, Location, Source};
 use crate::{Bucket, Settings, Status, WritableBucket, Writer};
@@ -34,6 +35,8 @@ pub struct State {
     pub retention_ms: i64,
     pub has_faults: bool,
     pub ignores_conditions: bool,
+    /// The next fetch of each of these partitions meets a quota.
+    pub throttled: BTreeSet<PartitionId>,
     pub identity: Uuid,
     pub objects: BTreeMap<String, Bytes>,
     /// Writes that have timed out, and may still land. The flag means conditional.
@@ -88,6 +91,7 @@ impl World {
             retention_ms: 4 * INTERVAL_MS,
             has_faults: false,
             ignores_conditions: false,
+            throttled: BTreeSet::new(),
             identity: Uuid([7; 16]),
             objects: BTreeMap::new(),
             late_writes: Vec::new(),
@@ -268,6 +272,9 @@ impl Source for World {
 
     async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, _: bool) -> Result<Fetched> {
         let fetch = |state: &mut State| {
+            if state.throttled.remove(&location.id) {
+                return Ok(Fetched::Throttled);
+            }
             let count = 1 + state.random.below(6) as usize;
             state.partition(location).map(|partition| partition.fetch(offset, last_epoch, count))
         };

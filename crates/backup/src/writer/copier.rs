@@ -115,7 +115,11 @@ impl<S: Source> Copier<'_, S> {
         loop {
             let offset = progress.offset;
             let waits = offset < target.max(progress.copy.consistent_from);
-            match self.source.fetch(location, offset, progress.last_epoch, waits).await? {
+            let fetched = self.source.fetch(location, offset, progress.last_epoch, waits).await?;
+            // A copy that is long enough may still have diverged. Only a real response rules that out.
+            let is_confirmed = !matches!(fetched, Fetched::Throttled);
+            match fetched {
+                Fetched::Throttled => {}
                 Fetched::OutOfRange => return Ok(Ending::Restart),
                 Fetched::Diverged { epoch, end_offset } => {
                     tracing::warn!(
@@ -138,7 +142,7 @@ impl<S: Source> Copier<'_, S> {
                 }
             }
             let now_ms = self.source.monotonic_ms();
-            if progress.offset >= target.max(progress.copy.consistent_from) {
+            if is_confirmed && progress.offset >= target.max(progress.copy.consistent_from) {
                 return Ok(Ending::CaughtUp);
             } else if progress.offset > offset {
                 // A fetch reads only one segment. With one fetch for each backup, a copy of even a small compacted
