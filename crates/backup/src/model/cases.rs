@@ -9,11 +9,12 @@ use testkit::fuzzing::{each_seed, mutate};
 use types::{Offset, Uuid};
 
 use super::invariants::Checker;
-use super::world::{COMPACTED, INTERVAL_MS, NODES, Task, World, advance, block_on};
+use super::world::{COMPACTED, INTERVAL_MS, NAMED_OFFSETS, NODES, Task, World, advance, block_on};
 use super::{PLANTED, Planted};
 use crate::manifest::{Manifest, PartitionId};
 use crate::repository::{Repository, decode};
 use crate::restore::{Directories, Found, Options, Plan};
+use crate::snapshot::{GROUPS_TOPIC, SCHEMAS_TOPIC, SHARES_TOPIC};
 use crate::{Error, keys};
 
 const STEP_MS: i64 = 4;
@@ -367,4 +368,19 @@ fn a_throttled_fetch_does_not_hide_an_unclean_election() {
     assert!(first.is_complete());
     let manifest = block_on(run.repository().manifest(first)).unwrap();
     assert_eq!(manifest.partitions[&id].copy.end_offset(), end_offset);
+}
+
+#[test]
+fn groups_are_copied_before_any_topic_that_may_be_their_output() {
+    for seed in 0..8 {
+        let mut run = Run::new(&mut Random::new(seed));
+        for name in [NAMED_OFFSETS, SHARES_TOPIC, GROUPS_TOPIC] {
+            run.world.0.borrow_mut().create_topic(name, 2);
+        }
+        run.complete_backup().unwrap();
+        let state = run.world.0.borrow();
+        let first_fetch = |topic: &str| state.fetches.iter().position(|fetched| fetched == topic).unwrap();
+        let order = [GROUPS_TOPIC, SHARES_TOPIC, NAMED_OFFSETS, "plain", SCHEMAS_TOPIC].map(first_fetch);
+        assert!(order.is_sorted(), "{:?}", state.fetches);
+    }
 }

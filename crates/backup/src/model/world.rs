@@ -26,6 +26,8 @@ use crate::{Bucket, Settings, Status, WritableBucket, Writer};
 pub const NODES: i32 = 2;
 pub const INTERVAL_MS: i64 = 1000;
 pub const COMPACTED: &str = "compacted";
+/// A compacted topic that is taken for the offsets of Connect.
+pub const NAMED_OFFSETS: &str = "CO2-offsets";
 
 pub struct State {
     pub random: Random,
@@ -44,6 +46,8 @@ pub struct State {
     pub topics: BTreeMap<Uuid, (&'static str, Vec<Partition>)>,
     pub deleted_topics: BTreeMap<Uuid, (&'static str, Vec<Partition>)>,
     pub statuses: Vec<Status>,
+    /// The topic of each fetch.
+    pub fetches: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -98,6 +102,7 @@ impl World {
             topics: BTreeMap::new(),
             deleted_topics: BTreeMap::new(),
             statuses: Vec::new(),
+            fetches: Vec::new(),
         };
         for (name, partitions) in [("plain", 3), (COMPACTED, 2), ("_schemas", 1)] {
             state.create_topic(name, partitions);
@@ -244,16 +249,15 @@ impl Source for World {
                     records.push(record.into());
                 }
             }
-            let value = Some("compact".into());
-            records.push(
-                ConfigRecord {
+            for name in [COMPACTED, NAMED_OFFSETS] {
+                let config = ConfigRecord {
                     resource_type: 2,
-                    resource_name: COMPACTED.into(),
+                    resource_name: name.into(),
                     name: "cleanup.policy".into(),
-                    value,
-                }
-                .into(),
-            );
+                    value: Some("compact".into()),
+                };
+                records.push(config.into());
+            }
             MetadataImage::from_snapshot(&records, 0).unwrap()
         })
         .await
@@ -272,6 +276,7 @@ impl Source for World {
 
     async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, _: bool) -> Result<Fetched> {
         let fetch = |state: &mut State| {
+            state.fetches.push(location.topic.to_string());
             if state.throttled.remove(&location.id) {
                 return Ok(Fetched::Throttled);
             }

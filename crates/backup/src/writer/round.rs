@@ -16,18 +16,26 @@ use crate::source::Location;
 /// When in a round a partition is copied.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Stage {
-    Offsets,
+    Groups,
+    /// After the groups, which say whose state exists.
+    Shares,
+    /// After both, because a topic that only has such a name may be the output of a group.
+    SourceOffsets,
     Records,
     Schemas,
 }
 
 impl Stage {
+    /// The stages that come before the opening, in their order.
+    pub const OFFSETS: [Stage; 3] = [Stage::Groups, Stage::Shares, Stage::SourceOffsets];
+
     pub fn of(location: &Location) -> Stage {
         match location.topic.as_str() {
-            GROUPS_TOPIC | SHARES_TOPIC => Stage::Offsets,
+            GROUPS_TOPIC => Stage::Groups,
+            SHARES_TOPIC => Stage::Shares,
             SCHEMAS_TOPIC => Stage::Schemas,
             // The offsets of Connect's sources. The name of their topic is a setting of workers that may run anywhere.
-            name if location.is_compacted && name.contains("offsets") => Stage::Offsets,
+            name if location.is_compacted && name.contains("offsets") => Stage::SourceOffsets,
             _ => Stage::Records,
         }
     }
@@ -76,7 +84,7 @@ pub struct Opening {
     pub due: BTreeSet<PartitionId>,
     /// Objects of the last backup that have vanished. Their partitions are copied again.
     pub missing: BTreeSet<ObjectId>,
-    /// Of `Stage::Offsets`.
+    /// Of `Stage::OFFSETS`.
     pub report: Report,
 }
 

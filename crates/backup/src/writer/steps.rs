@@ -243,11 +243,14 @@ impl<S: Source, B: WritableBucket> Writer<S, B> {
             Some(_) => {}
         }
         opening.time_ms = self.source.wall_ms();
-        let (report, image) = self.copy_stage(Stage::Offsets, &opening).await?;
-        let others =
-            locations(&image, &self.settings).into_iter().filter(|one| Stage::of(one) != Stage::Offsets);
-        opening.due = others.map(|location| location.id).collect();
-        opening.report = report;
+        for stage in Stage::OFFSETS {
+            let (report, image) = self.copy_stage(stage, &opening).await?;
+            opening.report.add(report);
+            // The last metadata counts. With an earlier one, a topic whose config changes could fall between two stages.
+            let mut others = locations(&image, &self.settings);
+            others.retain(|one| !Stage::OFFSETS.contains(&Stage::of(one)));
+            opening.due = others.iter().map(|location| location.id).collect();
+        }
         self.repository.create(&self.round.key(OPENING), &opening).await
     }
 
