@@ -37,7 +37,16 @@ impl<B: Bucket> Repository<B> {
     pub async fn open(bucket: B, key: Option<EncryptionKey>) -> Result<Repository<B>> {
         let mut repository = Repository { bucket, key };
         let Some(owner) = repository.owner().await? else {
-            return Err(repository.has_no_backup());
+            // It is the oldest object, so a lifecycle rule deletes it first. Only the writers depend on it.
+            return match repository.newest(None).await {
+                Ok(Some(_)) => Ok(repository),
+                Ok(None) => Err(repository.has_no_backup()),
+                Err(error @ Error::Damaged { .. }) => {
+                    let problem = format!("is missing, so {KEY_SETTING} cannot be checked, and {error}");
+                    Err(Error::damaged(keys::OWNER, problem))
+                }
+                Err(error) => Err(error),
+            };
         };
         if owner.key_fingerprint.is_none() {
             repository.key = None;
@@ -69,7 +78,10 @@ impl<B: Bucket> Repository<B> {
 
     /// The backup with this number, or else the newest one.
     pub async fn backup(&self, number: Option<u64>) -> Result<Arc<Manifest>> {
-        let newest = self.newest(None).await?.ok_or_else(|| self.has_no_backup())?;
+        let newest = match self.newest(None).await {
+            Err(Error::Damaged { key, problem }) => return self.despite_damage(number, &key, problem).await,
+            newest => newest?.ok_or_else(|| self.has_no_backup())?,
+        };
         let Some(number) = number.filter(|number| *number != newest.summary.number) else {
             return Ok(newest);
         };
@@ -82,6 +94,22 @@ impl<B: Bucket> Repository<B> {
             )));
         };
         self.manifest(summary).await.map(Arc::new)
+    }
+
+    /// The newest manifest, at `key`, is damaged. That must not make the earlier backups useless.
+    async fn despite_damage(&self, number: Option<u64>, key: &str, problem: String) -> Result<Arc<Manifest>> {
+        let newest = keys::number_of(key).unwrap_or(0);
+        match number {
+            Some(number) if number < newest => {
+                let key = keys::manifest(number);
+                let found = self.read::<Manifest>(&key).await?;
+                found.map(Arc::new).ok_or_else(|| Error::damaged(&key, "is missing"))
+            }
+            _ if newest > 1 => {
+                Err(Error::damaged(key, format!("{problem}. The one before it is --backup {}", newest - 1)))
+            }
+            _ => Err(Error::damaged(key, problem)),
+        }
     }
 
     fn has_no_backup(&self) -> Error {

@@ -15,7 +15,7 @@ use crate::manifest::{Manifest, PartitionId};
 use crate::repository::{Repository, decode};
 use crate::restore::{Directories, Found, Options, Plan};
 use crate::snapshot::{GROUPS_TOPIC, SCHEMAS_TOPIC, SHARES_TOPIC};
-use crate::{Error, keys};
+use crate::{EncryptionKey, Error, keys};
 
 const STEP_MS: i64 = 4;
 const DAY_MS: i64 = 86_400_000;
@@ -383,4 +383,37 @@ fn groups_are_copied_before_any_topic_that_may_be_their_output() {
         let order = [GROUPS_TOPIC, SHARES_TOPIC, NAMED_OFFSETS, "plain", SCHEMAS_TOPIC].map(first_fetch);
         assert!(order.is_sorted(), "{:?}", state.fetches);
     }
+}
+
+#[test]
+fn a_damaged_newest_manifest_costs_only_its_own_backup() {
+    let mut run = Run::with_long_retention(10);
+    while run.complete_backup().unwrap().summary.number < 3 {}
+    let number = block_on(run.repository().backup(None)).unwrap().summary.number;
+    let key = keys::manifest(number);
+    run.world.0.borrow_mut().objects.insert(key.clone(), "damaged".into());
+    for wanted in [None, Some(number)] {
+        let error = block_on(run.repository().backup(wanted)).unwrap_err().to_string();
+        assert!(
+            error.ends_with(&format!("wrong checksum. The one before it is --backup {}", number - 1)),
+            "{error}"
+        );
+    }
+    assert_eq!(block_on(run.repository().backup(Some(number - 1))).unwrap().summary.number, number - 1);
+    // The writers go on when it is removed.
+    run.world.0.borrow_mut().objects.remove(&key);
+    run.restart_checker();
+    run.complete_backup().unwrap();
+}
+
+#[test]
+fn backups_can_be_read_without_the_owner() {
+    let mut run = Run::new(&mut Random::new(11));
+    let open = |run: &Run, key| block_on(Repository::open(run.world.clone(), key));
+    assert!(open(&run, None).err().unwrap().to_string().contains("has no backup"));
+    let summary = run.complete_backup().unwrap().summary;
+    run.world.0.borrow_mut().objects.remove(keys::OWNER);
+    assert_eq!(block_on(open(&run, None).unwrap().backup(None)).unwrap().summary, summary);
+    let key = EncryptionKey::parse(&format!("{}=", "A".repeat(43)));
+    assert!(open(&run, key).err().unwrap().to_string().contains("encryption.key cannot be checked"));
 }
