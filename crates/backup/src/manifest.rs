@@ -136,6 +136,10 @@ impl Manifest {
         self.earlier.iter().chain([&self.summary])
     }
 
+    pub fn has_topic(&self, name: &str) -> bool {
+        self.metadata.image.topics.id(name).is_some()
+    }
+
     /// A sentence about each partition whose copy is older than the backup.
     pub fn problems(&self) -> impl Iterator<Item = String> {
         self.partitions.iter().filter_map(|(id, backup)| {

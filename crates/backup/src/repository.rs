@@ -55,19 +55,36 @@ impl<B: Bucket> Repository<B> {
         Ok(repository)
     }
 
-    /// For a topic that `manifest` lacks, the newest earlier backup that has it. Only those backups are read after which
-    /// the number of topics fell, so a topic that was replaced by another within one interval is not found.
+    /// The last backup that has a topic of this name which was deleted before `manifest`.
+    ///
+    /// It reads only some manifests. So it can miss a topic that the oldest backup lacks, if that topic was created again,
+    /// or if another was created in the interval of its deletion.
     pub async fn last_backup_with(&self, manifest: &Manifest, topic: &str) -> Result<Option<u64>> {
-        let has_topic = |manifest: &Manifest| manifest.metadata.image.topics.id(topic).is_some();
-        if has_topic(manifest) {
-            return Ok(None);
-        }
+        let current = manifest.metadata.image.topics.id(topic);
         let kept: Vec<_> = manifest.kept().collect();
-        for pair in kept.windows(2).rev().filter(|pair| pair[0].topics > pair[1].topics) {
+        let has_deleted = async |index: usize| match self.manifest(kept[index]).await {
+            Ok(earlier) => Ok(earlier.metadata.image.topics.id(topic).is_some_and(|id| Some(id) != current)),
             // The oldest may have expired since.
-            if self.manifest(pair[0]).await.is_ok_and(|earlier| has_topic(&earlier)) {
-                return Ok(Some(pair[0].number));
+            Err(Error::Damaged { .. }) => Ok(false),
+            Err(error) => Err(error),
+        };
+        let mut after = manifest.earlier.len();
+        let is_likely =
+            |index: &usize| *index == 0 || current.is_none() && kept[*index].topics > kept[index + 1].topics;
+        for mut last in (0..after).rev().filter(is_likely) {
+            if !has_deleted(last).await? {
+                continue;
             }
+            // The number of topics may have fallen because of another topic, long before this one was deleted.
+            while last + 1 < after {
+                let middle = last.midpoint(after);
+                if has_deleted(middle).await? {
+                    last = middle;
+                } else {
+                    after = middle;
+                }
+            }
+            return Ok(Some(kept[last].number));
         }
         Ok(None)
     }

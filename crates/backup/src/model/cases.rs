@@ -417,3 +417,32 @@ fn backups_can_be_read_without_the_owner() {
     let key = EncryptionKey::parse(&format!("{}=", "A".repeat(43)));
     assert!(open(&run, key).err().unwrap().to_string().contains("encryption.key cannot be checked"));
 }
+
+#[test]
+fn the_last_backup_of_a_deleted_topic_is_found() {
+    let mut run = Run::with_long_retention(12);
+    let replace = |run: &mut Run, deleted: &str, created: Option<&'static str>| {
+        run.pass(4 * INTERVAL_MS).unwrap();
+        let number = run.complete_backup().unwrap().summary.number;
+        let state = &mut *run.world.0.borrow_mut();
+        state.deleted_topics.extend(state.topics.extract_if(.., |_, (name, _)| *name == deleted));
+        if let Some(name) = created {
+            state.create_topic(name, 1);
+        }
+        Some(number)
+    };
+    let of_compacted = replace(&mut run, COMPACTED, None);
+    let of_plain = replace(&mut run, "plain", Some("other"));
+    let of_schemas = replace(&mut run, SCHEMAS_TOPIC, Some(SCHEMAS_TOPIC));
+    run.pass(4 * INTERVAL_MS).unwrap();
+    let newest = run.complete_backup().unwrap();
+    for (topic, expected) in [
+        (COMPACTED, of_compacted),
+        ("plain", of_plain),
+        (SCHEMAS_TOPIC, of_schemas),
+        ("other", None),
+        ("never", None),
+    ] {
+        assert_eq!(block_on(run.repository().last_backup_with(&newest, topic)), Ok(expected), "{topic}");
+    }
+}

@@ -99,14 +99,20 @@ async fn restore(arguments: &Arguments) -> Result<()> {
     check_isolation(arguments, &config)?;
     let repository = reading::open(&config.given, Some(&arguments.from)).await?;
     let manifest = repository.backup(arguments.backup).await?;
+    let mut recreated = Vec::new();
     for topic in &options.topics {
-        if let Some(number) = repository.last_backup_with(&manifest, topic).await? {
-            bail!(
-                "the topic '{topic}' was deleted before this backup. The last one that has it is --backup {number}"
-            );
-        }
+        let Some(number) = repository.last_backup_with(&manifest, topic).await? else { continue };
+        ensure!(
+            manifest.has_topic(topic),
+            "the topic '{topic}' was deleted before this backup. The last one that has it is --backup {number}"
+        );
+        recreated.push(format!(
+            "the topic '{topic}' was deleted and created again. The last backup with its former records is --backup \
+             {number}"
+        ));
     }
     let mut plan = Plan::new(manifest, options)?;
+    plan.warnings.extend(recreated);
     let expired = Vec::from_iter(plan.expired_topics(tools::dates::now_ms(), &config.given)).join(", ");
     if !expired.is_empty() && !arguments.without_retention {
         plan.warnings.push(format!(
