@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt, TryStreamExt, stream};
-use records::Batches;
+use records::{Batch, Batches};
 
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
@@ -17,7 +17,7 @@ const PARALLEL_EXTENTS: usize = 3;
 #[derive(Debug, Default)]
 pub struct Verified {
     pub partitions: usize,
-    /// Transaction markers do not count.
+    /// Transaction markers do not count, nor do records below the log start offset.
     pub records: u64,
     /// The first error of each partition that cannot be restored.
     pub damages: Vec<String>,
@@ -33,7 +33,7 @@ pub async fn verify<B: Bucket>(
         let count = read(repository, &backup.copy).try_fold(0, |records, (extent, bytes)| async move {
             progress(extent.size);
             let data = Batches::new(&bytes).flatten().filter(|batch| !batch.is_control());
-            Ok(records + data.map(|batch| u64::from(batch.record_count().unsigned_abs())).sum::<u64>())
+            Ok(records + data.map(|batch| records_from(&batch, backup.copy.start_offset)).sum::<u64>())
         });
         (*id, count.await)
     });
@@ -49,6 +49,12 @@ pub async fn verify<B: Bucket>(
         }
     }
     Ok(verified)
+}
+
+/// An upper bound if `start_offset` lies within a compacted batch.
+fn records_from(batch: &Batch<'_>, start_offset: i64) -> u64 {
+    let offsets = batch.next_offset().0.saturating_sub(start_offset);
+    offsets.min(batch.record_count().into()).max(0).unsigned_abs()
 }
 
 /// The extents of a copy in order, each with its checked batches.

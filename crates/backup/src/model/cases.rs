@@ -446,3 +446,17 @@ fn the_last_backup_of_a_deleted_topic_is_found() {
         assert_eq!(block_on(run.repository().last_backup_with(&newest, topic)), Ok(expected), "{topic}");
     }
 }
+
+#[test]
+fn verify_does_not_count_deleted_records() {
+    let mut run = Run::with_long_retention(13);
+    run.world.0.borrow_mut().topics.retain(|_, (name, _)| *name == "plain");
+    run.pass(3 * INTERVAL_MS).unwrap();
+    run.pass_unchecked(3 * INTERVAL_MS);
+    for partition in &mut run.world.0.borrow_mut().topics.values_mut().next().unwrap().1 {
+        partition.delete_before(partition.end_offset() - 1);
+    }
+    run.pass_unchecked(3 * INTERVAL_MS);
+    let newest = block_on(run.repository().backup(None)).unwrap();
+    assert_eq!(block_on(crate::verify(&run.repository(), &newest, &|_| {})).unwrap().records, 3);
+}
