@@ -10,6 +10,7 @@ use super::error::ConfigError;
 use super::registry::{Scope, lookup};
 use super::static_config::StaticConfig;
 use super::synonyms::{of_broker_config, without_listener_prefix};
+use super::tiered_topic;
 
 /// The ignored broker configs, grouped by the reason given in the warning. A trailing `*` matches every name with that
 /// prefix.
@@ -109,6 +110,10 @@ const BROKER: &[(&str, &[&str])] = &[
 
 const TOPIC: &[(&str, &[&str])] = &[("files are not preallocated", &["preallocate"])];
 
+/// The topic configs that take effect only while the topic is tiered, and the reason given in the warning.
+const OF_TIERED_TOPICS: [&str; 2] = ["local.retention.bytes", "local.retention.ms"];
+const NOT_TIERED: &str = "the topic is not tiered. Set remote.storage.enable=true, or limit it with retention.ms and retention.bytes";
+
 /// Name prefixes of the settings that Kafka passes to its plugins. These settings have no entry in the config tables.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
 
@@ -178,12 +183,18 @@ fn is_default(scope: Scope, name: &str, text: &str) -> bool {
     }
 }
 
-/// Returns the configs that are set but have no effect, grouped by the reason why.
+/// Returns the configs that are set but have no effect, grouped by the reason why. For a topic, `given` must have all
+/// of its configs.
 pub fn ignored(scope: Scope, given: &Properties) -> BTreeMap<&'static str, Vec<&str>> {
     let mut found: BTreeMap<&'static str, Vec<&str>> = BTreeMap::new();
     for (name, _) in given.iter().filter(|(name, text)| !is_default(scope, name, text)) {
         if let Some(why) = reason_without_effect(scope, name) {
             found.entry(why).or_default().push(name);
+        } else if scope == Scope::Topic
+            && OF_TIERED_TOPICS.contains(&name.as_str())
+            && !tiered_topic::is_enabled(given)
+        {
+            found.entry(NOT_TIERED).or_default().push(name);
         }
     }
     found
@@ -270,6 +281,24 @@ mod tests {
                 let matches_name = |name: &str| beginning.map_or(name == *pattern, |it| name.starts_with(it));
                 assert!(registry::all(scope).any(|row| matches_name(row.name)), "{pattern}");
             }
+        }
+    }
+
+    #[test]
+    fn local_retention_has_no_effect_unless_the_topic_is_tiered() {
+        for (configs, expected) in [
+            ("local.retention.ms=5", &["local.retention.ms"][..]),
+            ("local.retention.ms=5 local.retention.bytes=-1 remote.storage.enable=false", &OF_TIERED_TOPICS),
+            ("local.retention.ms=-2 retention.ms=5", &[]),
+            ("local.retention.ms=5 local.retention.bytes=5 remote.storage.enable=TRUE", &[]),
+        ] {
+            let pairs = configs.split(' ').map(|pair| pair.split_once('=').unwrap());
+            let given: Properties = pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            assert_eq!(
+                ignored(Scope::Topic, &given).remove(NOT_TIERED).unwrap_or_default(),
+                expected,
+                "{configs}"
+            );
         }
     }
 
