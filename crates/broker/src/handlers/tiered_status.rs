@@ -1,6 +1,6 @@
 //! The state of the tiered topics on this broker, for the console and health checks. Kafka's protocol has no request for
 //! it, so it is a read-only config of the broker, which DescribeConfigs returns only if a request asks for nothing else.
-//! Each shard adds the config once for each of its tiered topics, with the value
+//! Each shard adds the config once for each of its tiered topics, and for each deleted one that it removes, with the value
 //! `TOPIC,REMOTE_BYTES,REMOTE_SEGMENTS,LAG_BYTES,LAG_SEGMENTS,LOADING_PARTITIONS,FAILING_PARTITIONS:PROBLEM`.
 
 use actor::authorizer::{Operation, Resource};
@@ -13,7 +13,7 @@ use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 use protocol::messages::{DescribeConfigsRequest, DescribeConfigsResponse};
 use protocol::{ApiKey, Response, Str};
-use tiering::TopicStatistics;
+use tiering::{METADATA_TOPIC, TopicStatistics};
 
 use crate::shard::{Answer, Shard, Turn};
 
@@ -44,7 +44,10 @@ pub(crate) fn handle(
         error_message: None,
         ..Default::default()
     });
-    if shard.cluster.image.tiered_topics().next().is_none() {
+    // A topic that is deleted or no longer tiered may still have objects, which the metadata topic lists.
+    if shard.cluster.topic_by_name(METADATA_TOPIC).is_none()
+        && shard.cluster.image.tiered_topics().next().is_none()
+    {
         return Answer::Response(empty);
     }
     let Some(context) = shard.context(&call) else { return Answer::Close };

@@ -193,7 +193,7 @@ impl Shard {
         for tracked in self.remote.partitions.values_mut() {
             tracked.needs_check = true;
         }
-        self.remote.counters.retain(|topic, _| self.cluster.topic_by_name(topic).is_some());
+        self.forget_remote_counters();
         self.remote.review_problems(turn);
     }
 }

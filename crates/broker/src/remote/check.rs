@@ -62,6 +62,7 @@ impl Shard {
     }
 
     pub(super) fn check_tiered_partition(&mut self, turn: &mut Turn, id: TopicIdPartition) {
+        self.report_missing_store(turn, id);
         let is_ready_leader = self.remote.leader_round(&id).is_some();
         let Some(tracked) = self.remote.partitions.get_mut(&id) else { return };
         if !tracked.needs_check || !tracked.is_loaded || tracked.leadership.is_some() && !is_ready_leader {
@@ -98,6 +99,20 @@ impl Shard {
             self.report_gap(turn, slot);
         }
         self.apply_retention_to(turn, slot);
+    }
+
+    /// A follower or an idle leader never calls the store, so the mistake would show only when consumers need it.
+    fn report_missing_store(&mut self, turn: &mut Turn, id: TopicIdPartition) {
+        if self.remote.settings().has_store {
+            return;
+        }
+        if self.partitions.get(&id).is_some_and(|partition| partition.log.stored.is_tiered()) {
+            let text = "the topic is tiered, but this broker has no object store, so it can neither upload segments \
+                        nor read remote records: set barnabas.remote.url as on the other nodes, and restart it";
+            self.remote.report_problem(turn, &id, Activity::Configuration, text.to_owned());
+        } else if let Some(tracked) = self.remote.partitions.get_mut(&id) {
+            tracked.problems.clear(Activity::Configuration);
+        }
     }
 
     /// Catches up with deletions that this replica has missed as a follower, or has forgotten in a crash.

@@ -8,13 +8,14 @@ use std::collections::BTreeMap;
 
 use metadata::image::{ConfigResource, MetadataImage};
 use platform::{Planted, is_planted};
-use protocol::Str;
+use protocol::{ErrorCode, Str};
 use tiering::{Change, MetadataRecord, metadata_partition};
 use types::{TopicIdPartition, Uuid};
 
 use super::Remote;
 use super::job::JobId;
-use super::rpcs::{Ask, Purpose, Rpc};
+use super::rpcs::{Ask, Purpose, Rpc, describe_error};
+use super::status::of_partition;
 use super::tracked::Tracked;
 use crate::routing::shard_of;
 use crate::shard::{Shard, Turn};
@@ -25,19 +26,38 @@ const DELETION_STARTED: i8 = 1;
 pub(super) const DELETION_FINISHED: i8 = 2;
 
 const RETRY_MS: i64 = 1_000;
+/// Writes fail for a moment whenever the leader of the metadata changes, which is not worth an alert.
+const QUIET_FAILURES: u32 = 5;
 
 /// The deletions that this shard has seen, but not yet recorded.
 #[derive(Debug, Default)]
 pub(super) struct Deletions {
-    waiting: BTreeMap<TopicIdPartition, Str>,
-    sent: BTreeMap<TopicIdPartition, Str>,
+    waiting: BTreeMap<TopicIdPartition, Unrecorded>,
+    sent: BTreeMap<TopicIdPartition, Unrecorded>,
     not_before_us: u64,
     /// The deleted partitions that this shard has led. Once the deletion is recorded, they have their feed and the round
     /// that reads the record.
     led: BTreeMap<TopicIdPartition, Option<(i32, u64)>>,
 }
 
+#[derive(Debug)]
+struct Unrecorded {
+    topic: Str,
+    failures: u32,
+    last_error: ErrorCode,
+}
+
 impl Deletions {
+    /// Why deletions cannot be recorded, each with its topic.
+    pub fn problems(&self) -> impl Iterator<Item = (&Str, String)> {
+        let failing = self.waiting.iter().chain(&self.sent).filter(|(_, one)| one.failures > QUIET_FAILURES);
+        failing.map(|(id, one)| {
+            let text =
+                format!("its objects cannot be deleted yet: {}", describe_error("write to", one.last_error));
+            (&one.topic, of_partition(&one.topic, id, true, &text))
+        })
+    }
+
     pub fn next_deadline(&self) -> Option<u64> {
         (!self.waiting.is_empty()).then_some(self.not_before_us)
     }
@@ -49,9 +69,11 @@ impl Deletions {
 
 impl Remote {
     pub(super) fn on_deletion_recorded(&mut self, turn: &Turn, id: TopicIdPartition, rpc: &Rpc) {
-        let Some(topic) = self.deletions.sent.remove(&id) else { return };
+        let Some(mut deletion) = self.deletions.sent.remove(&id) else { return };
         if rpc.error.is_error() {
-            self.deletions.waiting.insert(id, topic);
+            deletion.failures = deletion.failures.saturating_add(1);
+            deletion.last_error = rpc.error;
+            self.deletions.waiting.insert(id, deletion);
             self.deletions.not_before_us = turn.after_ms(RETRY_MS);
         } else if self.deletions.led.contains_key(&id) {
             let feed = rpc.partition.partition;
@@ -81,7 +103,9 @@ impl Shard {
                 state.replicas.contains(&node) || metadata.is_some_and(|one| one.replicas.contains(&node));
             let is_own = shard_of(&id, self.node.shards) == self.id;
             if was_tiered && is_witness && is_own || self.remote.partitions.contains_key(&id) {
-                self.remote.deletions.waiting.insert(id, topic.name.clone());
+                let deletion =
+                    Unrecorded { topic: topic.name.clone(), failures: 0, last_error: ErrorCode::None };
+                self.remote.deletions.waiting.insert(id, deletion);
             }
             if self.remote.partitions.get(&id).is_some_and(|tracked| tracked.leadership.is_some()) {
                 self.remote.deletions.led.insert(id, None);
@@ -95,15 +119,15 @@ impl Shard {
         }
         let waiting = std::mem::take(&mut self.remote.deletions.waiting);
         let Some((_, count)) = self.remote.metadata_topic else { return };
-        for (id, topic) in waiting {
+        for (id, deletion) in waiting {
             let record = MetadataRecord {
-                topic: topic.to_string(),
+                topic: deletion.topic.to_string(),
                 partition: id,
                 broker: self.node.node_id,
                 event_ms: turn.now.wall_ms,
                 change: Change::PartitionDeletion { state: DELETION_MARKED },
             };
-            self.remote.deletions.sent.insert(id, topic);
+            self.remote.deletions.sent.insert(id, deletion);
             let ask = Ask::append(std::iter::once(record));
             self.remote.send_rpc(metadata_partition(&id, count), ask, Purpose::TopicDeletion(id));
         }

@@ -151,7 +151,7 @@ impl Shard {
         });
         match result {
             Ok(()) => self.write_for_job(turn, job, updates(ids, SegmentState::DeleteFinished)),
-            Err(error) => self.fail_job(turn, job, Some(format!("cannot delete expired segments: {error}"))),
+            Err(error) => self.fail_job(turn, job, Some(format!("cannot delete remote segments: {error}"))),
         }
     }
 }

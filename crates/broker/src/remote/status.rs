@@ -1,7 +1,7 @@
 //! Tells the operator how tiered storage is doing: counters, sizes and lag for each topic, and the reason why something
 //! fails.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use actor::event::Level;
 use protocol::Str;
@@ -20,6 +20,8 @@ const READ_PROBLEM_US: u64 = 60_000_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Activity {
+    /// The broker has no object store. It comes first, because it explains the others.
+    Configuration,
     /// Records are missing between the log start offset and the local records.
     Gap,
     Copy,
@@ -73,7 +75,7 @@ impl Remote {
         text: String,
     ) {
         let Some(tracked) = self.partitions.get_mut(id) else { return };
-        self.warnings.warn(turn, format!("{}-{}: {text}", tracked.topic, id.partition));
+        self.warnings.warn(turn, of_partition(&tracked.topic, id, tracked.is_topic_deleted, &text));
         tracked.problems.set(activity, text, turn.now.monotonic_us);
     }
 
@@ -85,8 +87,8 @@ impl Remote {
                 *activity != Activity::Read || now_us < *at_us + READ_PROBLEM_US
             });
         }
-        let mut failing = self.partitions.iter().filter(|(_, tracked)| tracked.feed.is_some());
-        match failing.find_map(|(id, tracked)| self.problem(id, tracked)) {
+        let problem = self.partitions.iter().find_map(|(id, tracked)| self.problem(id, tracked));
+        match problem.or_else(|| self.deletions.problems().next().map(|(_, text)| text)) {
             Some(text) => self.warnings.warn(turn, text),
             None if std::mem::take(&mut self.warnings.has_warned) => {
                 turn.log(Level::Info, "tiered storage works again".to_owned());
@@ -98,29 +100,45 @@ impl Remote {
     fn problem(&self, id: &TopicIdPartition, tracked: &Tracked) -> Option<String> {
         let own = tracked.problems.0.values().next().map(|(text, _)| text);
         let text = own.or_else(|| self.feeds.get(&tracked.feed?)?.problem.as_ref())?;
-        Some(format!("{}-{}: {text}", tracked.topic, id.partition))
+        Some(of_partition(&tracked.topic, id, tracked.is_topic_deleted, text))
     }
 }
 
+/// Puts the partition's name before a problem. A new topic may have the name of a deleted one.
+pub(super) fn of_partition(topic: &str, id: &TopicIdPartition, is_topic_deleted: bool, text: &str) -> String {
+    let state = if is_topic_deleted { " (deleted topic)" } else { "" };
+    format!("{topic}-{}{state}: {text}", id.partition)
+}
+
 impl Shard {
-    /// The statistics of the tiered topics that have a replica on this shard.
+    /// Drops the counters of deleted topics, once their objects are removed.
+    pub(super) fn forget_remote_counters(&mut self) {
+        let deleted = self.remote.partitions.values().filter(|tracked| tracked.is_topic_deleted);
+        let deleted: BTreeSet<&Str> = deleted.map(|tracked| &tracked.topic).collect();
+        self.remote
+            .counters
+            .retain(|topic, _| deleted.contains(topic) || self.cluster.topic_by_name(topic).is_some());
+    }
+
+    /// The statistics of the tiered topics that have a replica on this shard, and of the deleted ones that it removes.
     pub(crate) fn remote_statistics(&self) -> BTreeMap<Str, TopicStatistics> {
         let mut topics: BTreeMap<Str, TopicStatistics> = BTreeMap::new();
         for (id, tracked) in &self.remote.partitions {
             let partition = self.partitions.get(id);
             let is_tiered = partition.is_some_and(|partition| partition.log.stored.is_tiered());
-            if !is_tiered && tracked.remote.segments().is_empty() {
+            let mut problem = self.remote.problem(id, tracked);
+            let is_deletion_failing = tracked.is_topic_deleted && problem.is_some();
+            if !is_tiered && !is_deletion_failing && tracked.remote.segments().is_empty() {
                 continue;
             }
             let statistics = topics.entry(tracked.topic.clone()).or_default();
             statistics.counters = self.remote.counters.get(&tracked.topic).copied().unwrap_or_default();
             statistics.gauges.loading_partitions += u64::from(!tracked.is_loaded);
-            let problem = match tracked.feed {
-                Some(_) => self.remote.problem(id, tracked),
-                None => Some(format!(
+            if problem.is_none() && tracked.feed.is_none() {
+                problem = Some(format!(
                     "{METADATA_TOPIC} does not exist yet; the broker's log says if it cannot be created"
-                )),
-            };
+                ));
+            }
             if let Some(problem) = problem {
                 statistics.gauges.failing_partitions += 1;
                 statistics.problem.get_or_insert(problem);
@@ -128,6 +146,11 @@ impl Shard {
             if tracked.leadership.is_some() {
                 add_leader_gauges(statistics, tracked, partition);
             }
+        }
+        for (topic, problem) in self.remote.deletions.problems() {
+            let statistics = topics.entry(topic.clone()).or_default();
+            statistics.gauges.failing_partitions += 1;
+            statistics.problem.get_or_insert(problem);
         }
         topics
     }

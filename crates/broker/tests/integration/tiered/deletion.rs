@@ -106,6 +106,84 @@ fn the_objects_of_a_deleted_topic_are_removed_also_after_a_restart() {
     assert_eq!(test.cluster.metrics(3).partitions[0].log_end_offset, end, "the deletion has ended");
 }
 
+/// The problems that a node reports to `cluster status`.
+fn reported_problems(test: &mut Tiered, node: i32) -> Vec<String> {
+    let resource = describe_configs_request::DescribeConfigsResource {
+        resource_type: 4,
+        resource_name: "".into(),
+        configuration_keys: Some(vec!["barnabas.remote.status".into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let client = test.cluster.connect(node, 0);
+    let Response::DescribeConfigs(response) = test.call_on(client, 4, request) else { panic!() };
+    let values = response.results[0].configs.iter().map(|config| config.value.as_deref().unwrap());
+    values.map(|value| value.split_once(':').unwrap().1.to_owned()).filter(|text| !text.is_empty()).collect()
+}
+
+#[test]
+fn a_failing_deletion_of_the_last_tiered_topic_is_reported_until_it_succeeds() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(9);
+    test.cluster.pass(ROUND_MS);
+    test.cluster.bucket.health = Health::Refusing;
+    test.cluster.commit(vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: test.topic })]);
+    test.cluster.pass(10_000);
+    let problems = reported_problems(&mut test, 3);
+    let expected = "t-0 (deleted topic): cannot delete remote segments: ";
+    assert!(matches!(&problems[..], [text] if text.starts_with(expected)), "{problems:?}");
+    assert!(test.has_logged(expected));
+    let statistics = test.statistics();
+    assert_eq!((statistics.gauges.failing_partitions, statistics.gauges.delete_lag_segments), (1, 2));
+    assert!(statistics.counters.delete_errors >= 5, "the count outlasts a round: {statistics:?}");
+    test.cluster.bucket.health = Health::Up;
+    test.cluster.pass(10_000);
+    for node in 1..=3 {
+        assert_eq!(reported_problems(&mut test, node), [""; 0]);
+        assert!(test.cluster.metrics(node).remote.is_empty());
+    }
+}
+
+#[test]
+fn a_deletion_that_cannot_be_recorded_is_reported_until_it_is() {
+    let mut test = Tiered::new(&[1], &[]);
+    test.produce(9);
+    test.cluster.pass(ROUND_MS);
+    test.cluster.kill(3, false);
+    test.cluster.commit(vec![MetadataRecord::RemoveTopic(RemoveTopicRecord { topic_id: test.topic })]);
+    test.cluster.pass(1_000);
+    assert_eq!(reported_problems(&mut test, 1), [""; 0], "a change of leader takes that long");
+    test.cluster.pass(40_000);
+    let problems = reported_problems(&mut test, 1);
+    let expected =
+        "t-0 (deleted topic): its objects cannot be deleted yet: cannot write to __remote_log_metadata";
+    assert!(matches!(&problems[..], [text] if text.starts_with(expected)), "{problems:?}");
+    assert!(test.has_logged(expected));
+    assert_eq!(test.statistics().gauges.failing_partitions, 1);
+    test.cluster.start(3);
+    test.cluster.pass(10_000);
+    assert_eq!(reported_problems(&mut test, 1), [""; 0]);
+    assert_eq!(test.cluster.bucket.objects.len(), 0);
+}
+
+#[test]
+fn a_follower_without_a_store_says_so_until_tiering_is_turned_off() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    test.cluster.settings.remote_key_prefix = None;
+    test.cluster.kill(2, false);
+    test.cluster.start(2);
+    test.cluster.pass(ROUND_MS);
+    let expected = "t-0: the topic is tiered, but this broker has no object store";
+    assert!(test.has_logged(expected), "{:#?}", test.cluster.log);
+    let problems = reported_problems(&mut test, 2);
+    assert!(matches!(&problems[..], [text] if text.contains("set barnabas.remote.url")), "{problems:?}");
+    assert_eq!(reported_problems(&mut test, 1), [""; 0]);
+    assert!(!test.has_logged("works again"));
+    test.configure(&[("remote.log.delete.on.disable", "true"), ("remote.storage.enable", "false")]);
+    test.cluster.pass(ROUND_MS);
+    assert!(test.has_logged("works again"));
+    assert!(test.has_logged("t: local.retention.bytes has no effect: the topic is not tiered"));
+}
+
 #[test]
 fn the_last_leader_removes_a_deleted_topic_if_the_leader_of_the_metadata_does_not() {
     let mut test = Tiered::new(&[1], &[]);
