@@ -309,6 +309,16 @@ impl Consumer {
         Some(self.fetcher.end_offsets.get(partition)?.saturating_sub(self.position(partition)?).max(0))
     }
 
+    /// Why the partition makes no progress: the last error of its fetches, or of the lookup of its first offset. `poll`
+    /// does not return such an error, but retries. `None` again once records arrive or the end is reached.
+    pub fn retried_error(&self, partition: &TopicPartition) -> Option<&Error> {
+        let position = self.positions.get(partition)?;
+        match position.offset {
+            Some(_) => self.fetcher.failures.get(partition),
+            None => position.lookup_error.as_ref(),
+        }
+    }
+
     /// Makes `poll` continue at this offset. Does nothing if the partition is not assigned.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
         self.move_to(partition, |position| {
@@ -331,6 +341,7 @@ impl Consumer {
             change(position);
             position.leader_epoch = None;
             position.lookup = Lookup::Due;
+            position.lookup_error = None;
         }
         self.fetcher.forget(partition);
     }

@@ -73,6 +73,7 @@ pub struct State {
     /// The partitions of each fetch, in the order of the request.
     pub fetched: Vec<Vec<i32>>,
     pub refuses_fetches: Option<ErrorCode>,
+    pub refuses_lookups: Option<ErrorCode>,
     pub refuses_heartbeats: Option<ErrorCode>,
     pub refuses_next_join: Option<ErrorCode>,
     /// The errors for the next OffsetCommit requests.
@@ -398,13 +399,15 @@ impl State {
             }
             Request::Fetch(request) => Response::Fetch(self.fetch(&request)),
             Request::ListOffsets(request) => {
+                let error =
+                    self.refuses_lookups.or((!self.is_leader()).then_some(ErrorCode::NotLeaderOrFollower));
                 let partition = |requests: &list_offsets_request::ListOffsetsPartition| {
                     let is_end = requests.partition_index == 0 && requests.timestamp == crate::LATEST;
                     list_offsets_response::ListOffsetsPartitionResponse {
                         partition_index: requests.partition_index,
                         offset: if is_end { self.end() } else { 0 },
                         leader_epoch: self.leader_epoch,
-                        error_code: if self.is_leader() { 0 } else { ErrorCode::NotLeaderOrFollower.code() },
+                        error_code: error.map_or(0, ErrorCode::code),
                         ..Default::default()
                     }
                 };

@@ -68,6 +68,8 @@ pub struct Fetcher {
     pub buffered: VecDeque<Fetched>,
     /// The offset up to which each fetched partition could be read at the last response.
     pub end_offsets: BTreeMap<TopicPartition, i64>,
+    /// The last error of each partition whose fetches have made no progress since.
+    pub failures: BTreeMap<TopicPartition, Error>,
     /// For each partition that is fetched from a preferred read replica instead of the leader, that replica and the
     /// time at which the preference expires.
     preferred_replica: BTreeMap<TopicPartition, (NodeId, Instant)>,
@@ -102,6 +104,7 @@ impl Fetcher {
             answers,
             buffered: VecDeque::new(),
             end_offsets: BTreeMap::new(),
+            failures: BTreeMap::new(),
             preferred_replica: BTreeMap::new(),
             validated: BTreeMap::new(),
             topic_ids: BTreeMap::new(),
@@ -118,6 +121,7 @@ impl Fetcher {
     pub fn forget(&mut self, partition: &TopicPartition) {
         self.buffered.retain(|fetched| fetched.partition != *partition);
         self.topic_ids.remove(partition);
+        self.failures.remove(partition);
         for node in self.nodes.values_mut().filter(|node| node.session.partitions.contains_key(partition)) {
             node.outdated.insert(partition.clone());
         }
@@ -127,6 +131,7 @@ impl Fetcher {
     pub fn forget_all(&mut self) {
         self.buffered.clear();
         self.topic_ids.clear();
+        self.failures.clear();
         for node in self.nodes.values_mut() {
             node.outdated = node.session.partitions.keys().cloned().collect();
         }
@@ -433,6 +438,7 @@ impl Fetcher {
         for partition in partitions {
             self.cluster.forget_leaders(&partition.topic);
             self.return_to_leader(partition, id);
+            self.failures.insert(partition.clone(), error.clone());
         }
     }
 
@@ -477,6 +483,7 @@ impl Fetcher {
             }
             return Some(PartitionError { partition, fetch_offset, code, divergence: None });
         }
+        self.clear_failure(&partition, fetch_offset, data.as_ref());
         let data = data?;
         if data.preferred_read_replica >= 0 {
             let until = Instant::now() + self.cluster.config().metadata_max_age;
@@ -490,6 +497,16 @@ impl Fetcher {
         None
     }
 
+    /// An empty response before the end is no progress: a broker sends those between failed reads of its object store.
+    fn clear_failure(&mut self, partition: &TopicPartition, fetch_offset: i64, data: Option<&PartitionData>) {
+        if self.failures.contains_key(partition)
+            && (data.is_some_and(|data| data.records.size() > 0)
+                || self.end_offsets.get(partition).is_some_and(|end| *end <= fetch_offset))
+        {
+            self.failures.remove(partition);
+        }
+    }
+
     fn is_recreated(&self, partition: &TopicPartition, topic_id: Uuid) -> bool {
         self.topic_ids
             .get(partition)
@@ -497,8 +514,12 @@ impl Fetcher {
     }
 
     /// Prepares another fetch after an error that the caller does not handle.
-    pub fn retry(&self, partition: &TopicPartition, code: ErrorCode) {
-        if !code.is_retriable() {
+    pub fn retry(&mut self, partition: &TopicPartition, code: ErrorCode) {
+        let previous = self.failures.insert(partition.clone(), Error::Broker(code, None));
+        // Unlike a change of leader, a failure of the object store can last for hours.
+        let begins_outage =
+            code == ErrorCode::KafkaStorageError && previous.and_then(|it| it.code()) != Some(code);
+        if !code.is_retriable() || begins_outage {
             (self.cluster.config().warn)(&format!(
                 "A fetch of partition {partition} has failed, and is repeated: {code}"
             ));
@@ -553,6 +574,20 @@ mod tests {
             assert_eq!(fetcher.preferred_replica(&partition(), Instant::now()), Some(NodeId(2)), "{name}");
             assert_eq!(fetcher.handle_response(end, &config).len(), errors, "{name}");
             assert_eq!(fetcher.preferred_replica(&partition(), Instant::now()), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_failure_lasts_until_the_fetches_make_progress() {
+        for (high_watermark, records, is_failing) in [(8, "", true), (7, "", false), (8, "batch", false)] {
+            let mut fetcher = Fetcher::new(Cluster::new(ClientConfig { warn: |_| (), ..Default::default() }));
+            fetcher.retry(&partition(), ErrorCode::KafkaStorageError);
+            let mut next = answer(1, ErrorCode::None, -1);
+            let data = &mut next.outcome.as_mut().unwrap().responses[0].partitions[0];
+            data.high_watermark = high_watermark;
+            data.records = bytes::Bytes::from(records).into();
+            fetcher.handle_response(next, &ConsumerConfig::default());
+            assert_eq!(fetcher.failures.contains_key(&partition()), is_failing, "{high_watermark} {records}");
         }
     }
 

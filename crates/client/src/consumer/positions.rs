@@ -29,6 +29,8 @@ pub struct Position {
     leaderless: u32,
     /// Number of consecutive lookups by time that have failed.
     failed_lookups: u32,
+    /// Why the last of them has failed.
+    pub lookup_error: Option<Error>,
 }
 
 /// The progress of looking up the offset at which to start reading a partition.
@@ -226,6 +228,7 @@ impl Consumer {
         let mut outcome = Ok(());
         for (partition, position) in awaiting(&mut self.positions, task) {
             position.lookup = Lookup::Due;
+            position.lookup_error = None;
             match listed.remove(partition) {
                 // No record is at or after the requested timestamp, so start at the end of the log.
                 Some(Ok(listed)) if listed.offset < 0 => position.reset = Some(LATEST),
@@ -240,7 +243,8 @@ impl Consumer {
                 Some(Err(error)) if !error.is_retriable() => {
                     outcome = Err(error.naming_topic(&partition.topic))
                 }
-                _ => {
+                failed => {
+                    position.lookup_error = failed.and_then(Result::err);
                     let backoff = self.cluster.config().backoff(position.failed_lookups);
                     position.lookup = Lookup::DueAt(Instant::now() + backoff);
                     position.failed_lookups = position.failed_lookups.saturating_add(1);

@@ -277,3 +277,39 @@ async fn a_position_at_the_end_has_a_leader_epoch() {
     poll_until(&mut consumer, |consumer| consumer.position(&partition()).is_some()).await;
     assert_eq!(consumer.positions()[&partition()].leader_epoch, Some(5));
 }
+
+#[tokio::test]
+async fn a_retried_error_is_known_until_records_arrive() {
+    static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    let broker = TestBroker::start();
+    produce(&broker, "a").await;
+    broker.state().refuses_fetches = Some(ErrorCode::KafkaStorageError);
+    let warn = |text: &str| WARNINGS.lock().unwrap().push(text.to_owned());
+    let cluster = Cluster::new(ClientConfig { warn, ..broker.cluster().config().clone() });
+    let mut consumer = assigned(cluster, config(Assignor::Range));
+    let code = |consumer: &Consumer| consumer.retried_error(&partition()).and_then(Error::code);
+    poll_until(&mut consumer, |_| broker.state().count(ApiKey::Fetch) > 3).await;
+    assert_eq!(code(&consumer), Some(ErrorCode::KafkaStorageError));
+    let warnings = WARNINGS.lock().unwrap().clone();
+    assert!(
+        matches!(&warnings[..], [text] if text.contains("t-0") && text.contains("KAFKA_STORAGE_ERROR")),
+        "{warnings:?}"
+    );
+    broker.state().refuses_fetches = None;
+    assert_eq!(next_value(&mut consumer).await, "a");
+    assert_eq!(code(&consumer), None);
+}
+
+#[tokio::test]
+async fn a_retried_error_of_a_lookup_is_known_until_it_succeeds() {
+    let broker = TestBroker::start();
+    produce(&broker, "a").await;
+    broker.state().refuses_lookups = Some(ErrorCode::KafkaStorageError);
+    let mut consumer = assigned(broker.cluster(), config(Assignor::Range));
+    consumer.seek_to_time(&partition(), 0);
+    let code = |consumer: &Consumer| consumer.retried_error(&partition()).and_then(Error::code);
+    poll_until(&mut consumer, |consumer| code(consumer) == Some(ErrorCode::KafkaStorageError)).await;
+    broker.state().refuses_lookups = None;
+    assert_eq!(next_value(&mut consumer).await, "a");
+    assert_eq!(code(&consumer), None);
+}

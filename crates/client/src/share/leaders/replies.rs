@@ -130,6 +130,12 @@ impl Leaders {
             Some(ErrorCode::TopicAuthorizationFailed | ErrorCode::CorruptMessage) => {
                 self.failure = Some(error.naming_topic(&partition.topic));
             }
+            // Unlike a change of leader, a failure of the object store can last for hours.
+            Some(code @ ErrorCode::KafkaStorageError) => {
+                (self.cluster.config().warn)(&format!(
+                    "A fetch from {partition} has failed, and is repeated: {code}"
+                ));
+            }
             _ if error.is_retriable() => {}
             _ => (self.cluster.config().warn)(&format!("A fetch from {partition} has failed: {error}")),
         }
