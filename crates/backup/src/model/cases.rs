@@ -20,8 +20,8 @@ use crate::{EncryptionKey, Error, keys};
 const STEP_MS: i64 = 4;
 const DAY_MS: i64 = 86_400_000;
 
-struct Run {
-    world: World,
+pub struct Run {
+    pub world: World,
     random: Random,
     /// The node, its writer, and the time until which that stalls. A node can have a former writer that still runs.
     writers: Vec<(i32, Task, i64)>,
@@ -36,18 +36,18 @@ impl Run {
     }
 
     /// No backup expires in this run.
-    fn with_long_retention(seed: u64) -> Run {
+    pub fn with_long_retention(seed: u64) -> Run {
         let mut run = Run::new(&mut Random::new(seed));
         run.world.0.borrow_mut().retention_ms = 7 * DAY_MS;
         run.writers = (0..NODES).map(|node| (node, run.world.writer(node), 0)).collect();
         run
     }
 
-    fn repository(&self) -> Repository<World> {
+    pub fn repository(&self) -> Repository<World> {
         Repository { bucket: self.world.clone(), key: None }
     }
 
-    fn pass(&mut self, ms: i64) -> Result<(), String> {
+    pub fn pass(&mut self, ms: i64) -> Result<(), String> {
         for _ in 0..ms / STEP_MS {
             self.world.0.borrow_mut().now_ms += STEP_MS;
             self.change_logs();
@@ -128,7 +128,7 @@ impl Run {
     }
 
     /// Runs until a backup that begins from now on is complete.
-    fn complete_backup(&mut self) -> Result<Arc<Manifest>, String> {
+    pub fn complete_backup(&mut self) -> Result<Arc<Manifest>, String> {
         let now_ms = self.world.0.borrow().now_ms;
         for _ in 0..1000 {
             self.pass(INTERVAL_MS / 10)?;
@@ -151,7 +151,7 @@ impl Run {
         self.checker = Checker::default();
     }
 
-    fn pass_unchecked(&mut self, ms: i64) {
+    pub fn pass_unchecked(&mut self, ms: i64) {
         for _ in 0..ms / STEP_MS {
             self.world.0.borrow_mut().now_ms += STEP_MS;
             for (_, task, _) in &mut self.writers {

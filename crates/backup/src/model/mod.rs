@@ -4,6 +4,7 @@
 mod cases;
 mod invariants;
 mod partition;
+mod restores;
 mod world;
 
 use std::cell::Cell;

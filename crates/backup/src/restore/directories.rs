@@ -83,9 +83,19 @@ impl Directories {
             return if is_ours { Ok(Found::Restored) } else { refuse("belongs to another cluster or node") };
         }
         if file_system.exists(&path.join(MARKER)) {
-            let is_ours = file_system.read(&path.join(MARKER)).map_err(at(path))? == self.marker(plan);
-            let other = "has an unfinished restore of another backup, or with other options";
-            return if is_ours { Ok(Found::Interrupted) } else { refuse(other) };
+            let marker = file_system.read(&path.join(MARKER)).map_err(at(path))?;
+            if marker == self.marker(plan, path) {
+                return Ok(Found::Interrupted);
+            }
+            // Without --backup, the same command means another backup as soon as the original has made one.
+            let marker = String::from_utf8_lossy(&marker);
+            let number = marker.lines().find_map(|line| line.strip_prefix("backup=")?.parse::<u64>().ok());
+            return match number.filter(|number| *number != plan.manifest.summary.number) {
+                Some(number) => refuse(&format!(
+                    "has an unfinished restore of another backup, which --backup {number} continues"
+                )),
+                None => refuse("has an unfinished restore with other options or log.dirs"),
+            };
         }
         let is_harmless = |name: &str| matches!(name, ".lock" | "lost+found") || name.starts_with(MARKER);
         let entries = file_system.read_directory(path).map_err(at(path))?;
@@ -96,11 +106,13 @@ impl Directories {
         }
     }
 
-    fn marker(&self, plan: &Plan) -> Vec<u8> {
+    fn marker(&self, plan: &Plan, path: &Path) -> Vec<u8> {
         let backup = plan.manifest.summary.number;
         let directories = self.for_logs.len();
+        // The position decides which logs a directory gets. In another order, some would be written twice.
+        let position = self.for_logs.iter().position(|one| one == path).map_or(0, |index| index + 1);
         format!(
-            "backup={backup}\ncluster.id={}\nnode.id={}\nlog.dirs={directories}\n",
+            "backup={backup}\ncluster.id={}\nnode.id={}\nlog.dirs={position}/{directories}\n",
             plan.cluster_id, self.node_id
         )
         .into()
@@ -138,7 +150,7 @@ impl Directories {
         if self.inspect(plan)? != Found::Restored {
             for path in &self.all {
                 self.file_system
-                    .write_atomically(&path.join(MARKER), &self.marker(plan))
+                    .write_atomically(&path.join(MARKER), &self.marker(plan, path))
                     .map_err(at(path))?;
             }
             for (path, replicas) in self.for_logs.iter().zip(self.replicas(plan)) {

@@ -1,0 +1,93 @@
+//! Restores of the model's backups: what they report, and how they continue after a crash.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use platform::MemoryFileSystem;
+use platform::memory::Fault;
+use storage::LogDirectory;
+
+use super::cases::Run;
+use super::world::{INTERVAL_MS, block_on};
+use crate::manifest::Manifest;
+use crate::restore::{Directories, Options, Plan};
+use crate::{Error, Result};
+
+fn plan(manifest: &Arc<Manifest>, topics: &[&str]) -> Plan {
+    let topics = topics.iter().map(|topic| (*topic).to_owned()).collect();
+    let options = Options { brokers: vec!["1".parse().unwrap()], topics, ..Options::default() };
+    Plan::new(Arc::clone(manifest), options).unwrap()
+}
+
+fn directories(file_system: &Arc<MemoryFileSystem>, paths: &[&str]) -> Directories {
+    let all: Vec<PathBuf> = paths.iter().map(PathBuf::from).collect();
+    Directories {
+        file_system: Arc::clone(file_system) as _,
+        for_logs: all.clone(),
+        all,
+        node_id: 1,
+        node_properties: Default::default(),
+    }
+}
+
+/// Stops where the directories would be formatted.
+fn restore(run: &Run, plan: &Plan, directories: &Directories) -> Result<()> {
+    let stop = Error::Refused("not formatted".to_owned());
+    match block_on(directories.restore(&run.repository(), plan, &|_| {}, || Err(stop.clone()))) {
+        Err(error) if error == stop => Ok(()),
+        outcome => outcome,
+    }
+}
+
+/// The offsets and the segments of each log, as a node would find them.
+fn logs(file_system: &Arc<MemoryFileSystem>) -> BTreeMap<String, (i64, i64, Vec<u8>)> {
+    let directory = LogDirectory::open(Arc::clone(file_system) as _, "/a".as_ref()).unwrap();
+    let checkpoints = directory.read_checkpoints().unwrap();
+    let mut logs = BTreeMap::new();
+    for one in directory.partitions().unwrap() {
+        let log = directory.open_log(&one, Arc::default(), &checkpoints, true, 0).unwrap().0;
+        let path = directory.path().join(one.partition.to_string());
+        let segments = file_system.names(&path).into_iter().filter(|name| name.ends_with(".log"));
+        let bytes = segments.flat_map(|name| file_system.peek(&path.join(name)).unwrap()).collect();
+        logs.insert(one.partition.to_string(), (log.start_offset().0, log.end_offset().0, bytes));
+    }
+    logs
+}
+
+#[test]
+fn a_restore_survives_a_power_failure_in_any_call() {
+    let mut run = Run::with_long_retention(1);
+    run.pass(10 * INTERVAL_MS).unwrap();
+    let plan = plan(&run.complete_backup().unwrap(), &[]);
+    let undisturbed = Arc::new(MemoryFileSystem::new(0));
+    restore(&run, &plan, &directories(&undisturbed, &["/a"])).unwrap();
+    let calls = undisturbed.changes();
+    let expected = logs(&undisturbed);
+    assert_eq!(expected.len(), plan.partitions.len());
+    for call in 0..calls {
+        let file_system = Arc::new(MemoryFileSystem::new(call));
+        let directories = directories(&file_system, &["/a"]);
+        file_system.plan_fault(call, Fault::Halt);
+        let _ = restore(&run, &plan, &directories);
+        file_system.crash();
+        restore(&run, &plan, &directories).unwrap_or_else(|error| panic!("call {call}: {error}"));
+        // Formatting syncs the parent of each directory.
+        directories.file_system.sync_directory("/".as_ref()).unwrap();
+        file_system.crash_keeping_nothing();
+        assert!(logs(&file_system) == expected, "call {call}");
+    }
+}
+
+#[test]
+fn an_interrupted_restore_names_its_backup_and_keeps_the_order_of_its_directories() {
+    let mut run = Run::with_long_retention(2);
+    let first = plan(&run.complete_backup().unwrap(), &[]);
+    let later = plan(&run.complete_backup().unwrap(), &[]);
+    let file_system = Arc::new(MemoryFileSystem::new(0));
+    restore(&run, &first, &directories(&file_system, &["/a", "/b"])).unwrap();
+    let refusal = |plan, paths| directories(&file_system, paths).inspect(plan).unwrap_err().to_string();
+    let advice = format!("--backup {} continues", first.manifest.summary.number);
+    assert!(refusal(&later, &["/a", "/b"]).contains(&advice));
+    assert!(refusal(&first, &["/b", "/a"]).contains("other options or log.dirs"));
+}
