@@ -91,3 +91,31 @@ fn an_interrupted_restore_names_its_backup_and_keeps_the_order_of_its_directorie
     assert!(refusal(&later, &["/a", "/b"]).contains(&advice));
     assert!(refusal(&first, &["/b", "/a"]).contains("other options or log.dirs"));
 }
+
+#[test]
+fn a_plan_names_its_topics() {
+    let mut run = Run::with_long_retention(3);
+    for name in ["a", "b", "c", "__consumer_offsets"] {
+        run.world.0.borrow_mut().create_topic(name, 2);
+    }
+    let manifest = run.complete_backup().unwrap();
+    let all = plan(&manifest, &[]);
+    assert_eq!(all.topics(), ["a", "b", "c", "compacted", "plain", "__consumer_offsets", "_schemas"]);
+    assert_eq!(all.topics_text(), "7 topics: a, b, c, compacted, plain and 2 more");
+    assert_eq!(plan(&manifest, &["plain"]).topics_text(), "3 topics: plain, __consumer_offsets, _schemas");
+    run.world.0.borrow_mut().topics.clear();
+    run.pass_unchecked(3 * INTERVAL_MS);
+    assert_eq!(plan(&block_on(run.repository().backup(None)).unwrap(), &[]).topics_text(), "0 topics");
+}
+
+#[test]
+fn the_plan_of_an_incomplete_backup_names_the_last_complete_one() {
+    let mut run = Run::with_long_retention(4);
+    let complete = run.complete_backup().unwrap();
+    assert!(!plan(&complete, &[]).warnings.iter().any(|warning| warning.contains("incomplete")));
+    run.world.0.borrow_mut().topics.values_mut().next().unwrap().1[0].elect(-1);
+    run.pass_unchecked(10 * INTERVAL_MS);
+    let warnings = plan(&block_on(run.repository().backup(None)).unwrap(), &[]).warnings;
+    let advice = format!("The last complete one before it is --backup {}", complete.summary.number);
+    assert!(warnings.last().unwrap().ends_with(&advice), "{warnings:?}");
+}

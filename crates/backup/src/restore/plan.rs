@@ -23,6 +23,7 @@ use crate::snapshot::{GROUPS_TOPIC, SCHEMAS_TOPIC, SHARES_TOPIC, is_backed_up};
 /// producer id that is used twice would make new records look like duplicates.
 const LEADER_EPOCH_STEP: i32 = 100_000;
 const PRODUCER_ID_STEP: i64 = 1_000_000_000;
+const TOPICS_NAMED_MAX: usize = 5;
 const MIN_IN_SYNC: &str = "min.insync.replicas";
 
 /// Must be the same on all nodes. Nodes with other options get another cluster id, and refuse each other.
@@ -81,11 +82,32 @@ impl Plan {
             warnings: Vec::new(),
         };
         plan.add_records(&options);
+        plan.warnings.extend(incomplete_warning(&plan.manifest));
         Ok(plan)
     }
 
     pub fn metadata_version(&self) -> MetadataVersion {
         self.image().metadata_version()
+    }
+
+    /// The topics of the new cluster by name. Those with a leading underscore are mostly internal, and come last.
+    pub fn topics(&self) -> Vec<&str> {
+        let mut topics: Vec<&str> = self.partitions.keys().map(|name| &*name.topic).collect();
+        topics.sort_by_key(|topic| (topic.starts_with('_'), *topic));
+        topics.dedup();
+        topics
+    }
+
+    /// Such as `7 topics: a, b, c, d, e and 2 more`.
+    pub fn topics_text(&self) -> String {
+        let topics = self.topics();
+        let count = plural(topics.len(), "topic");
+        let (named, others) = topics.split_at(topics.len().min(TOPICS_NAMED_MAX));
+        match (named.len(), others.len()) {
+            (0, _) => count,
+            (_, 0) => format!("{count}: {}", named.join(", ")),
+            (_, more) => format!("{count}: {} and {more} more", named.join(", ")),
+        }
     }
 
     pub(crate) fn partition(&self, topic: &str, partition: i32) -> Option<&PlannedPartition> {
@@ -222,6 +244,22 @@ fn check(image: &MetadataImage, options: &Options) -> Result<()> {
         ))),
         None => Ok(()),
     }
+}
+
+fn incomplete_warning(manifest: &Manifest) -> Option<String> {
+    if manifest.summary.is_complete() {
+        return None;
+    }
+    let number = manifest.summary.number;
+    Some(match manifest.kept().rfind(|summary| summary.is_complete()) {
+        Some(complete) => {
+            format!(
+                "backup {number} is incomplete. The last complete one before it is --backup {}",
+                complete.number
+            )
+        }
+        None => format!("backup {number} is incomplete, and so are all before it"),
+    })
 }
 
 fn is_wanted(topic: &str, options: &Options) -> bool {

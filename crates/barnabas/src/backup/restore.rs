@@ -309,6 +309,7 @@ impl Report<'_> {
             "dry_run": self.arguments.dry_run,
             "already_restored": self.found == Found::Restored,
             "bytes": self.bytes(),
+            "topics": self.plan.topics(),
             "partitions": self.replicas.iter().map(replica).collect::<Value>(),
             "warnings": self.warnings(),
         })
@@ -318,6 +319,7 @@ impl Report<'_> {
         let summary = &self.plan.manifest.summary;
         let mut lines = vec![format!("Backup {} of {}", summary.number, time(summary))];
         lines.push(format!("New cluster id: {}. It must be the same on all nodes.", self.plan.cluster_id));
+        lines.push(format!("The new cluster gets {}.", self.plan.topics_text()));
         if self.arguments.dry_run {
             for topic in self.replicas.chunk_by(|one, next| one.name.topic == next.name.topic) {
                 let bytes = size(topic.iter().map(|planned| planned.bytes()).sum());
