@@ -64,14 +64,14 @@ pub fn from_client(partition: &TopicPartition) -> TopicAndPartition {
     (partition.topic.to_string(), partition.partition)
 }
 
-/// Calls `Admin::offsets` with partitions in the form that the tools use.
+/// Calls `read_failures::offsets` with partitions in the form that the tools use.
 pub async fn offsets(
     admin: &Admin,
     wanted: &[(TopicAndPartition, i64)],
 ) -> Result<BTreeMap<TopicAndPartition, Result<i64, Error>>, Error> {
     let wanted: Vec<_> =
         wanted.iter().map(|(topic_partition, time)| (to_client(topic_partition), *time)).collect();
-    let found = admin.offsets(&wanted).await?;
+    let found = crate::read_failures::offsets(admin, &wanted).await?;
     Ok(found.into_iter().map(|(one, outcome)| (from_client(&one), outcome)).collect())
 }
 

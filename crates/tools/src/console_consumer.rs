@@ -15,7 +15,7 @@ use types::TopicPartition;
 use crate::interrupted::interrupted;
 use crate::options::{self, Parsed};
 use crate::output::say;
-use crate::{ToolExit, connecting, java};
+use crate::{ToolExit, connecting, java, read_failures};
 pub use command_line::COMMAND_LINE;
 use command_line::{Settings, StartPosition};
 use formatter::Formatter;
@@ -41,11 +41,11 @@ fn unknown_error(exception: &str) -> ToolExit {
 }
 
 async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) -> Result<(), ToolExit> {
-    let mut consumer = Consumer::with_options(cluster, config);
+    let mut consumer = Consumer::with_options(cluster.clone(), config);
     assign_or_subscribe(&mut consumer, &settings)?;
     let (mut written, mut interruption) = (0, None);
     let outcome = tokio::select! {
-        outcome = print(&mut consumer, &settings, &mut written) => outcome,
+        outcome = print(&mut consumer, &cluster, &settings, &mut written) => outcome,
         stop = interrupted() => {
             interruption = Some(stop);
             Ok(())
@@ -88,7 +88,12 @@ fn assign_or_subscribe(consumer: &mut Consumer, settings: &Settings) -> Result<(
 
 /// Prints records until `max_messages` have been printed or no record arrives within the timeout. An error is formatted
 /// like a Java exception.
-async fn print(consumer: &mut Consumer, settings: &Settings, written: &mut u64) -> Result<(), String> {
+async fn print(
+    consumer: &mut Consumer,
+    cluster: &Cluster,
+    settings: &Settings,
+    written: &mut u64,
+) -> Result<(), String> {
     let mut out = BufWriter::with_capacity(64 << 10, std::io::stdout());
     let wait = settings.timeout.unwrap_or(Duration::from_secs(1 << 30));
     while settings.max_messages.is_none_or(|max| *written < max) {
@@ -96,6 +101,7 @@ async fn print(consumer: &mut Consumer, settings: &Settings, written: &mut u64) 
             Ok(records) if !records.is_empty() => records,
             Ok(_) => {
                 log_termination("org.apache.kafka.common.errors.TimeoutException");
+                read_failures::warn_of_stalled_partitions(consumer, cluster).await;
                 break;
             }
             Err(error) => {

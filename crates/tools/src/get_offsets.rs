@@ -103,12 +103,14 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
 
 /// The error to print. If a broker does not support a special timestamp, such as -6, the text is that of Kafka's tool.
 fn with_kafka_text(error: Error) -> Error {
-    match error.code() {
-        Some(ErrorCode::UnsupportedVersion) | None => Error::Broker(
-            ErrorCode::UnsupportedVersion,
-            Some("The version of API is not supported.".to_owned()),
-        ),
-        Some(_) => error,
+    match error {
+        Error::Broker(ErrorCode::UnsupportedVersion, _) | Error::Unsupported(_) | Error::Unwritable(_) => {
+            Error::Broker(
+                ErrorCode::UnsupportedVersion,
+                Some("The version of API is not supported.".to_owned()),
+            )
+        }
+        _ => error,
     }
 }
 
@@ -201,6 +203,17 @@ mod tests {
                 panic!("{servers} {config}")
             };
             assert!(text.contains(expected), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_timeout_is_not_called_an_unsupported_version() {
+        for (error, expected) in [
+            (Error::TimedOut("no response".into()), "no response"),
+            (Error::Disconnected("closed".into()), "closed"),
+            (Error::Unwritable("too new".into()), "The version of API is not supported."),
+        ] {
+            assert_eq!(with_kafka_text(error).to_string(), expected);
         }
     }
 

@@ -51,6 +51,7 @@ mod producer_perf_test;
 mod profile_flag;
 mod profiles;
 mod prompts;
+mod read_failures;
 mod reassign;
 mod replica_verification;
 mod schemas;

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use client::{Consumer, ConsumerOptions, ConsumerRecord, ErrorCode, LATEST, Properties, TopicPartition};
 
 use crate::admin::Admin;
-use crate::{ToolExit, connecting};
+use crate::{ToolExit, connecting, read_failures};
 
 const POLL_TIMEOUT: Duration = Duration::from_millis(100);
 /// A read that has an end fails if it makes no progress for this long.
@@ -66,16 +66,9 @@ impl Reader {
 
     async fn list_offsets(&self, partitions: &[i32], timestamp: i64) -> Result<Vec<i64>, ToolExit> {
         let wanted: Vec<_> = partitions.iter().map(|number| (self.partition(*number), timestamp)).collect();
-        let found = self.admin.offsets(&wanted).await?;
+        let found = read_failures::offsets(&self.admin, &wanted).await?;
         let offset = |(partition, _): &(TopicPartition, i64)| match found.get(partition) {
             Some(Ok(offset)) => Ok(*offset),
-            // Kafka's text for this error speaks only of disks.
-            Some(Err(error)) if error.code() == Some(ErrorCode::KafkaStorageError) => {
-                Err(ToolExit::error(format!(
-                    "Partition {}: its disk or object store cannot be read. To see why, use: barnabas cluster status",
-                    partition.partition
-                )))
-            }
             Some(Err(error)) => Err(ToolExit::error(format!("Partition {}: {error}", partition.partition))),
             None => Err(ToolExit::error(format!("Partition {} has no offsets.", partition.partition))),
         };

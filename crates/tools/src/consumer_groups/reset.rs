@@ -35,10 +35,13 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
             continue;
         }
         let plan = plan_group(admin, parsed, &group, file.as_ref()).await?;
-        if parsed.has("execute") {
-            offsets::commit(admin, &group, &plan).await.map_err(|error| java_error(&error))?;
-        }
         plans.insert(group, plan);
+    }
+    // All plans come first, so that a failed lookup leaves every group as it is.
+    if parsed.has("execute") {
+        for (group, plan) in &plans {
+            offsets::commit(admin, group, plan).await.map_err(|error| java_error(&error))?;
+        }
     }
     if parsed.has("export") {
         export(&plans, parsed.values("group").len() == 1)

@@ -15,11 +15,28 @@ use crate::consumer_groups::{java_error, offsets, print_error, topic_partitions}
 use crate::options::Parsed;
 use crate::output::say;
 
+struct Reset {
+    plan: Plan,
+    /// `None` if the group does not exist yet.
+    described: Option<DescribedGroup>,
+}
+
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
-    let mut plans = BTreeMap::new();
+    // All plans come first, so that a failed lookup leaves every group as it is.
+    let mut resets = BTreeMap::new();
     for name in list::selected(admin, parsed).await? {
-        let plan = reset_group(admin, parsed, &name).await?;
-        plans.insert(name, plan);
+        let reset = prepare(admin, parsed, &name).await?;
+        resets.insert(name, reset);
+    }
+    let mut plans = BTreeMap::new();
+    for (name, reset) in resets {
+        // If the reset is refused, keep the internal topics: without a reset, the application could not rebuild its state.
+        if let Some(reset) = &reset
+            && parsed.has("execute")
+        {
+            execute(admin, parsed, &name, reset).await?;
+        }
+        plans.insert(name, reset.map(|reset| reset.plan).unwrap_or_default());
     }
     if parsed.has("export") {
         export(&plans, parsed.values("group").len() == 1);
@@ -37,22 +54,23 @@ pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     Ok(())
 }
 
-async fn reset_group(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Plan, ToolExit> {
+/// Prints an error and returns `None` if the reset is refused.
+async fn prepare(admin: &Admin, parsed: &Parsed, name: &str) -> Result<Option<Reset>, ToolExit> {
     let described = match admin.describe_streams_group(name).await {
-        Ok((_, group)) if !check_inactive(name, &group.group_state) => return Ok(Plan::new()),
+        Ok((_, group)) if !check_inactive(name, &group.group_state) => return Ok(None),
         Ok((_, group)) => Some(group),
         Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => None,
         Err(error) => return Err(java_error(&error)),
     };
-    // If the reset is refused, keep the internal topics: without a reset, the application could not rebuild its state.
-    let Some(plan) = plan_group(admin, parsed, name).await? else { return Ok(Plan::new()) };
-    if parsed.has("execute") {
-        offsets::commit(admin, name, &plan).await.map_err(|error| java_error(&error))?;
-        if let Some(group) = described {
-            delete_internal_topics(admin, parsed, &group).await;
-        }
+    Ok(plan_group(admin, parsed, name).await?.map(|plan| Reset { plan, described }))
+}
+
+async fn execute(admin: &Admin, parsed: &Parsed, name: &str, reset: &Reset) -> Result<(), ToolExit> {
+    offsets::commit(admin, name, &reset.plan).await.map_err(|error| java_error(&error))?;
+    if let Some(group) = &reset.described {
+        delete_internal_topics(admin, parsed, group).await;
     }
-    Ok(plan)
+    Ok(())
 }
 
 /// Computes the new offsets of one group. Prints an error and returns `None` if the command line cannot be applied to

@@ -13,16 +13,18 @@ use serde_json::{Value, json};
 
 use super::catalog::{Catalog, CatalogReader};
 use super::partitions::{self, COPY_DISABLE, EARLIEST_LOCAL, LATEST_TIERED, Partition};
-use crate::ToolExit;
 use crate::jobs::progress_line::ProgressLine;
 use crate::options::Parsed;
 use crate::output::{say, table};
+use crate::{ToolExit, read_failures};
 
 const BROKER_TIMEOUT: Duration = Duration::from_secs(10);
 
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct TopicRow {
     topic: String,
+    /// False for a topic that is deleted or no longer tiered. It is listed only while it has a problem.
+    tiered: bool,
     local_bytes: Option<i64>,
     remote_bytes: Option<i64>,
     remote_segments: Option<i64>,
@@ -52,7 +54,10 @@ struct PartitionRow {
 
 pub async fn run(admin: &Admin, mut reader: CatalogReader, parsed: &Parsed) -> Result<(), ToolExit> {
     let only = parsed.value("topic")?;
-    if let Some(topic) = only {
+    let reports = broker_reports(admin).await?;
+    let has_failure = |topic: &str| reports.0.get(topic).is_some_and(|report| report.failure.is_some());
+    // The objects of a deleted topic outlast it while their deletion fails.
+    if let Some(topic) = only.filter(|topic| !has_failure(topic)) {
         crate::topics::chosen_partitions(admin, topic, &[]).await?;
     }
     let mut progress = ProgressLine::new();
@@ -62,11 +67,12 @@ pub async fn run(admin: &Admin, mut reader: CatalogReader, parsed: &Parsed) -> R
     if let Err(error) = outcome {
         eprintln!("WARN {}", error.into_message());
     }
-    let reports = broker_reports(admin).await?;
     let mut remote: BTreeSet<&str> = reports.0.keys().map(String::as_str).collect();
     remote.extend(reader.catalog.topics());
     let partitions = partitions::tiered(admin, only, &remote).await?;
-    if let (Some(topic), true) = (only, partitions.is_empty()) {
+    if let (Some(topic), true) = (only, partitions.is_empty())
+        && !has_failure(topic)
+    {
         return Err(ToolExit::error(format!(
             "The topic {topic} is not tiered. To tier it: barnabas topics alter {topic} --config remote.storage.enable=true"
         )));
@@ -85,8 +91,9 @@ pub async fn run(admin: &Admin, mut reader: CatalogReader, parsed: &Parsed) -> R
             uploads_disabled,
         )
     };
-    let topics: Vec<TopicRow> =
+    let mut topics: Vec<TopicRow> =
         partitions.chunk_by(|left, right| left.id.topic_id == right.id.topic_id).map(topic_row).collect();
+    topics.extend(former_topics(&reports, &names, only));
     if parsed.has("json") {
         say!("{:#}", json!(topics));
     } else {
@@ -96,12 +103,25 @@ pub async fn run(admin: &Admin, mut reader: CatalogReader, parsed: &Parsed) -> R
 }
 
 async fn broker_reports(admin: &Admin) -> Result<TieredTopics, Error> {
-    let requests = admin.brokers().await?.into_iter().map(|id| (id, TieredTopics::request())).collect();
-    let mut reports = TieredTopics::default();
-    for (broker, response) in ask_brokers(&admin.cluster, requests, BROKER_TIMEOUT).await {
-        reports.add(broker, &response);
+    // This makes the brokers known to the client.
+    admin.brokers().await?;
+    Ok(read_failures::tiered_topics(&admin.cluster, BROKER_TIMEOUT).await)
+}
+
+/// The rows of the failing topics that are not among the `tiered` ones, which are sorted.
+fn former_topics(reports: &TieredTopics, tiered: &[Str], only: Option<&str>) -> Vec<TopicRow> {
+    let mut rows = Vec::new();
+    for (topic, report) in &reports.0 {
+        let is_listed = tiered.binary_search_by(|name| name.as_str().cmp(topic)).is_ok();
+        if report.failure.is_some() && !is_listed && only.is_none_or(|only| only == topic) {
+            rows.push(TopicRow {
+                topic: topic.clone(),
+                problem: report.failure.clone(),
+                ..TopicRow::default()
+            });
+        }
     }
-    Ok(reports)
+    rows
 }
 
 async fn partition_rows(
@@ -190,6 +210,7 @@ impl TopicRow {
         };
         TopicRow {
             topic: topic.to_owned(),
+            tiered: true,
             local_bytes: sum(|row| row.local_bytes),
             remote_bytes: sum(|row| row.remote_bytes).or(report.map(|report| report.remote_bytes)),
             remote_segments: sum(|row| row.remote_segments).or(report.map(|report| report.remote_segments)),
@@ -203,9 +224,25 @@ impl TopicRow {
 }
 
 fn print(topics: &[TopicRow], with_partitions: bool) {
-    if topics.is_empty() {
-        return say!("No topic is tiered.");
+    let tiered = &topics[..topics.partition_point(|row| row.tiered)];
+    if !tiered.is_empty() {
+        print_tables(tiered, with_partitions);
+    } else if !with_partitions {
+        say!("No topic is tiered.");
     }
+    for TopicRow { topic, tiered, uploads_disabled, problem, .. } in topics {
+        if *uploads_disabled {
+            say!("\n{topic}: nothing is uploaded, because it has {COPY_DISABLE}=true");
+        }
+        if let Some(problem) = problem {
+            let state =
+                if *tiered { "" } else { " is deleted or no longer tiered, but its objects are not removed" };
+            say!("\n{topic}{state}: {}", problem.replace(char::is_control, " "));
+        }
+    }
+}
+
+fn print_tables(topics: &[TopicRow], with_partitions: bool) {
     let size = |bytes: Option<i64>| json!(bytes.map(crate::live::size));
     let line = |row: &TopicRow| {
         json!({
@@ -256,12 +293,24 @@ fn print(topics: &[TopicRow], with_partitions: bool) {
         say!("");
         table(&columns, topics.iter().flat_map(|topic| &topic.partitions).map(line).collect(), false);
     }
-    for TopicRow { topic, uploads_disabled, problem, .. } in topics {
-        if *uploads_disabled {
-            say!("\n{topic}: nothing is uploaded, because it has {COPY_DISABLE}=true");
-        }
-        if let Some(problem) = problem {
-            say!("\n{topic}: {}", problem.replace(char::is_control, " "));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_deleted_topic_is_listed_while_it_fails() {
+        let failing = TieredTopic { failure: Some("access is denied".into()), ..Default::default() };
+        let reports =
+            [("deleted", failing.clone()), ("removed", TieredTopic::default()), ("tiered", failing)];
+        let reports = TieredTopics(reports.map(|(name, report)| (name.to_owned(), report)).into());
+        for (only, expected) in
+            [(None, &["deleted"][..]), (Some("deleted"), &["deleted"]), (Some("tiered"), &[])]
+        {
+            let rows = former_topics(&reports, &["tiered".into()], only);
+            assert_eq!(Vec::from_iter(rows.iter().map(|row| &row.topic)), expected, "{only:?}");
+            assert!(rows.iter().all(|row| !row.tiered && row.problem.is_some()));
         }
     }
 }
