@@ -38,7 +38,7 @@ pub struct StoreReply {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Body {
     pub bytes: Bytes,
-    /// True if the bytes are known to be whole batches with the right CRCs.
+    /// True if the bytes are known to be batches with the right CRCs, and at most the base offset of another.
     pub(crate) has_valid_crcs: bool,
 }
 
@@ -48,7 +48,7 @@ impl Body {
         let batches = Batches::new(&bytes).map_while(Result::ok);
         let valid = batches.take_while(|batch| batch.verify_crc().is_ok());
         let valid_bytes: usize = valid.map(|batch| batch.bytes().len()).sum();
-        Body { has_valid_crcs: valid_bytes == bytes.len(), bytes }
+        Body { has_valid_crcs: bytes.len() - valid_bytes <= size_of::<i64>(), bytes }
     }
 }
 

@@ -9,6 +9,22 @@ use types::Offset;
 /// A search scans at most about this many bytes of batch headers.
 const MARK_INTERVAL: usize = 16 << 10;
 
+/// No CRC covers the base offset of a batch. A wrong one overlaps a neighbour, which for the first and the last batch of a
+/// block may be in another block. This stands in for those neighbours.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Edges {
+    /// The offset index has this offset for the block, so a batch ends with it.
+    pub indexed: Option<Offset>,
+    /// The download ends with the base offset of the next block.
+    pub has_next: bool,
+}
+
+impl Edges {
+    pub fn extra_bytes(self) -> u64 {
+        if self.has_next { size_of::<i64>() as u64 } else { 0 }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Block {
     bytes: Bytes,
@@ -33,7 +49,23 @@ pub(super) struct Selection {
 
 impl Block {
     /// Fails unless the bytes are whole batches in order, within `offsets`.
-    pub fn new(bytes: Bytes, offsets: Range<Offset>, has_valid_crcs: bool) -> Result<Block, String> {
+    pub fn new(
+        mut bytes: Bytes,
+        mut offsets: Range<Offset>,
+        edges: Edges,
+        has_valid_crcs: bool,
+    ) -> Result<Block, String> {
+        if let Some(next) = bytes.last_chunk().filter(|_| edges.has_next) {
+            offsets.end = offsets.end.min(Offset(i64::from_be_bytes(*next)));
+            bytes.truncate(bytes.len() - edges.extra_bytes() as usize);
+        }
+        let mut first_two = Batches::new(&bytes).flatten();
+        if let (Some(first), Some(indexed)) = (first_two.next(), edges.indexed) {
+            let next = first_two.next().map_or(offsets.end, |second| second.base_offset());
+            if (first.next_offset()..next).contains(&indexed) {
+                return Err(format!("a batch has the unexpected offset {}", first.base_offset()));
+            }
+        }
         let mut marks: Vec<(Offset, usize)> = Vec::new();
         let mut end_offset = offsets.start;
         let mut position = 0;

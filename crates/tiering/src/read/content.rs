@@ -7,7 +7,7 @@ use records::crc32c;
 use storage::{AbortedTransaction, ProducerState, decode_snapshot, parse_epochs};
 use types::{LeaderEpoch, Offset};
 
-use super::block::Block;
+use super::block::{Block, Edges};
 use super::indexes::{BlockTable, TimeTable};
 use crate::layout::Manifest;
 use crate::store::Body;
@@ -44,6 +44,7 @@ pub(super) struct Shape {
     pub wanted: Option<Range<u64>>,
     /// The checksum of the wanted bytes, if the manifest has one.
     pub crc: Option<u32>,
+    pub edges: Edges,
 }
 
 impl Content {
@@ -79,7 +80,7 @@ impl Content {
             Part::Epochs => Content::Epochs(parse_epochs(&bytes)?),
             Part::Block(_) => {
                 let has_valid_crcs = body.has_valid_crcs && bytes.len() == body.bytes.len();
-                Content::Block(Block::new(bytes, shape.offsets.clone(), has_valid_crcs)?)
+                Content::Block(Block::new(bytes, shape.offsets.clone(), shape.edges, has_valid_crcs)?)
             }
         })
     }

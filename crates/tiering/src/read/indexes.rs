@@ -4,6 +4,8 @@ use std::ops::Range;
 
 use types::Offset;
 
+use super::block::Edges;
+
 /// A thinned time index has at most this many entries.
 const TIME_ENTRIES_MAX: usize = 1024;
 
@@ -21,11 +23,13 @@ struct BlockStart {
     offset: Offset,
     /// False while only the index says so, which has no checksum.
     is_confirmed: bool,
+    /// What the index says: the last offset of the first batch, or in Kafka's indexes of one soon after it.
+    indexed: Option<Offset>,
 }
 
 impl BlockTable {
     pub fn new(index: &[u8], base: Offset, size: u32, block_bytes: u32) -> BlockTable {
-        let mut starts = vec![BlockStart { position: 0, offset: base, is_confirmed: true }];
+        let mut starts = vec![BlockStart { position: 0, offset: base, is_confirmed: true, indexed: None }];
         for &[a, b, c, d, e, f, g, h] in index.as_chunks::<8>().0 {
             let offset = base.plus(u32::from_be_bytes([a, b, c, d]).into());
             let position = u32::from_be_bytes([e, f, g, h]);
@@ -33,10 +37,15 @@ impl BlockTable {
             // Blocks follow multiples of their size, as the chunks of compressed objects do.
             if position / block_bytes > last.position / block_bytes && position < size && offset > last.offset
             {
-                starts.push(BlockStart { position, offset, is_confirmed: false });
+                starts.push(BlockStart { position, offset, is_confirmed: false, indexed: Some(offset) });
             }
         }
-        starts.push(BlockStart { position: size, offset: Offset(i64::MAX), is_confirmed: false });
+        starts.push(BlockStart {
+            position: size,
+            offset: Offset(i64::MAX),
+            is_confirmed: false,
+            indexed: None,
+        });
         BlockTable { starts }
     }
 
@@ -47,6 +56,13 @@ impl BlockTable {
 
     pub fn range(&self, block: usize) -> Option<Range<u64>> {
         Some(self.starts.get(block)?.position.into()..self.starts.get(block + 1)?.position.into())
+    }
+
+    pub fn edges(&self, block: usize) -> Edges {
+        Edges {
+            indexed: self.starts.get(block).and_then(|start| start.indexed),
+            has_next: block + 2 < self.starts.len(),
+        }
     }
 
     /// Corrects the table with the offsets that a block really has. The index has the last offset of a batch, so a

@@ -302,7 +302,13 @@ impl<'a> Reader<'a> {
             object: keys.manifest,
             range: None,
             is_compressed: false,
-            shape: Shape { offsets, segment_size: segment.size, wanted: None, crc: None },
+            shape: Shape {
+                offsets,
+                segment_size: segment.size,
+                wanted: None,
+                crc: None,
+                edges: Default::default(),
+            },
         };
         let kind = match part {
             Part::Manifest => return Ok(download),
@@ -313,7 +319,10 @@ impl<'a> Reader<'a> {
             Part::Epochs => IndexKind::LeaderEpoch,
             Part::Block(block) => {
                 let manifest = self.manifest(segment)?;
-                let wanted = self.table(segment)?.range(block).unwrap_or(0..0);
+                let table = self.table(segment)?;
+                download.shape.edges = table.edges(block);
+                let mut wanted = table.range(block).unwrap_or(0..0);
+                wanted.end += download.shape.edges.extra_bytes();
                 let range = manifest.stored_range(wanted.clone());
                 let skipped = wanted.start.saturating_sub(range.plain.start);
                 download.shape.wanted = Some(skipped..skipped + (wanted.end - wanted.start));

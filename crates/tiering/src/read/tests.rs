@@ -33,6 +33,10 @@ struct Case {
 
 impl Case {
     fn new(random: &mut Random, capacity: u64) -> Case {
+        Case::with_gaps(random, capacity, true)
+    }
+
+    fn with_gaps(random: &mut Random, capacity: u64, has_gaps: bool) -> Case {
         let mut case = Case {
             objects: BTreeMap::new(),
             remote: RemoteLog::default(),
@@ -44,18 +48,18 @@ impl Case {
             downloaded: 0,
         };
         for _ in 0..1 + random.below(4) {
-            case.add_segment(random);
+            case.add_segment(random, has_gaps);
         }
         case
     }
 
-    fn add_segment(&mut self, random: &mut Random) {
+    fn add_segment(&mut self, random: &mut Random, has_gaps: bool) {
         let base = self.end;
         let mut log = Vec::new();
         let mut offset_index = Vec::new();
         let mut time_index = Vec::new();
         for _ in 0..1 + random.below(40) {
-            let first = self.end.plus(random.one_in(8).into());
+            let first = self.end.plus((has_gaps && random.one_in(8)).into());
             let mut batch = BatchBuilder::new(BatchOptions { base_offset: first, ..Default::default() });
             self.end = first.plus(1 + random.below(3) as i64);
             for offset in first.0..self.end.0 {
@@ -70,7 +74,7 @@ impl Case {
             log.extend(batch.build_vec().unwrap());
         }
         let max_timestamp_ms = self.end.0 - 1;
-        self.end = self.end.plus(random.one_in(4).into());
+        self.end = self.end.plus((has_gaps && random.one_in(4)).into());
         let segment = RemoteSegment {
             id: random.uuid(),
             start_offset: base,
@@ -131,7 +135,9 @@ impl Case {
             let range = range.unwrap_or(0..object.len() as u64);
             let bytes = object.get(range.start as usize..range.end as usize).map(Bytes::copy_from_slice);
             if key.ends_with(".log") {
-                self.downloaded += bytes.as_ref().map_or(0, Bytes::len);
+                // Apart from the base offset of the next block.
+                let extra = if range.end < object.len() as u64 { 8 } else { 0 };
+                self.downloaded += bytes.as_ref().map_or(0, |bytes| bytes.len().saturating_sub(extra));
             }
             self.cache.on_downloaded(1, bytes.map(Body::checked).ok_or(StoreError::NotFound), self.now_us);
         }
@@ -204,6 +210,7 @@ fn a_block_whose_reader_has_given_up_soon_makes_space_for_a_waiting_one() {
                 segment_size: size as u32,
                 wanted: Some(0..size),
                 crc: None,
+                edges: Default::default(),
             },
         };
         cache.request(download, 0);
@@ -251,6 +258,24 @@ fn a_batch_with_a_wrong_crc_is_not_served() {
     *bytes.last_mut().unwrap() ^= 1;
     *object = bytes.into();
     assert_eq!(case.consume(Offset::ZERO, 1000), Err(Miss::Failed));
+}
+
+#[test]
+fn a_batch_with_a_wrong_base_offset_is_not_served_wherever_it_is() {
+    for seed in 0..1000 {
+        let random = &mut Random::new(seed);
+        let mut case = Case::with_gaps(random, 8192, false);
+        let (_, object) = case.objects.iter_mut().find(|(key, _)| key.ends_with(".log")).unwrap();
+        let batches: Vec<_> = Batches::new(object).map(Result::unwrap).collect();
+        let chosen = random.below(batches.len() as u64) as usize;
+        let offset = batches[chosen].base_offset();
+        let position: usize = batches[..chosen].iter().map(|batch| batch.size()).sum();
+        let mut bytes = object.to_vec();
+        bytes[position + 7] ^= 1 << random.below(5);
+        *object = bytes.into();
+        let from = if random.one_in(2) { offset } else { Offset::ZERO };
+        assert_eq!(case.consume(from, 1000), Err(Miss::Failed), "seed {seed}");
+    }
 }
 
 #[test]
