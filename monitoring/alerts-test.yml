@@ -159,6 +159,16 @@ tests:
       - {eval_time: 27m, exp_samples: [{labels: '{alertname="BarnabasBackupTooOld"}', value: 1}], expr: *firing }
   - interval: 1m
     input_series:
+      - series: 'barnabas_mirror_problems{job="barnabas",instance="a",mirror="m"}'
+        values: 1x7 0x20
+      - series: 'barnabas_mirror_lag_seconds{job="barnabas",instance="a",mirror="m"}'
+        values: 90x20
+    promql_expr_test:
+      - {eval_time: 4m, exp_samples: [], expr: *firing }
+      - {eval_time: 6m, exp_samples: [{labels: '{alertname="BarnabasMirrorFailing"}', value: 1}], expr: *firing }
+      - {eval_time: 11m, exp_samples: [{labels: '{alertname="BarnabasMirrorLagging"}', value: 1}], expr: *firing }
+  - interval: 1m
+    input_series:
       - series: 'barnabas_service_failures_total{job="barnabas",instance="a",service="connect"}'
         values: 0x29 1x60
     promql_expr_test:

@@ -143,6 +143,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} knows of no complete backup from the last three intervals. Its log has the cause."
 
+      - alert: BarnabasMirrorFailing
+        expr: barnabas_mirror_problems{job=~"barnabas.*"} > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot copy a part of the mirror {{ $labels.mirror }}. Run barnabas mirror status."
+
+      - alert: BarnabasMirrorLagging
+        expr: barnabas_mirror_lag_seconds{job=~"barnabas.*"} > 60
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror {{ $labels.mirror }} lags by more than a minute on {{ $labels.instance }}."
+
       - alert: BarnabasTieredStorageFailing
         expr: barnabas_remote_failing_partitions{job=~"barnabas.*",topic=""} > 0
         for: 2m

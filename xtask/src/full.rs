@@ -53,6 +53,7 @@ pub const STEPS: &[&str] = &[
     "package --test",
     "interop upgrade --from-kafka",
     "interop tiering",
+    "interop cluster-mirror",
     "interop monitoring",
     "interop pages --kafka",
     "interop kerberos",

@@ -35,6 +35,7 @@ const TARGETS: &[(&str, &[&str])] = &[
     ("streams-dsl", &["--test", "dsl", "fuzz::"]),
     ("quota", &["--test", "rules"]),
     ("telemetry", &["--test", "pushes"]),
+    ("mirror-rules", &["--lib", "fuzz"]),
     ("tiering", &["--lib", "fuzz"]),
     ("broker", &["--test", "integration", "fuzz::"]),
     ("quorum", &["--test", "integration", "fuzz::"]),

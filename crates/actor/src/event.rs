@@ -180,6 +180,8 @@ pub enum Event {
     SchemaChecked(Box<(SchemaQuestion, SchemaAnswer)>),
     /// Tells a shard which of the node's services have failed recently: the name of each, and the reason.
     ServiceFailures(Arc<[(&'static str, String)]>),
+    /// Gives a shard the lines in which the mirror service reports to clients.
+    MirrorReport(Arc<str>),
     /// The time requested with `Effect::WakeAt` has been reached. Early or extra ticks are harmless.
     Tick,
     /// The server is about to open a new listener at runtime. Such a listener is not included in

@@ -18,6 +18,7 @@ mod daemon;
 mod kerberos;
 mod links;
 mod log_file;
+mod mirrors;
 mod missing_tools;
 mod mistakes;
 mod names;

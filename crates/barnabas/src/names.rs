@@ -56,6 +56,11 @@ Short forms for the schema registry and Connect:
   schemas list|show|register|check|delete   for example: barnabas schemas register orders-value --file order.avsc
   connectors list|plugins|describe|create|update|pause|resume|stop|restart|delete
 
+Copy another cluster with the same offsets, and switch over:
+  mirror create|status|verify               for example: barnabas mirror create old --source HOST:PORT
+  mirror promote|failover|follow            opens the copies to producers; makes the old primary follow
+  mirror alter|pause|resume|delete
+
 Grow, shrink and maintain a cluster:
   broker list|add|remove                    for example, on a new machine: barnabas broker add --bootstrap-server HOST:PORT
   broker maintenance ID                     returns when it is safe to stop the broker

@@ -127,6 +127,9 @@ impl Shard {
             partition.note_refusal(turn, error);
             return Err(error.into());
         }
+        if partition.mirror.is_some() {
+            return partition.refuse_while_mirrored(origin);
+        }
         let epoch = partition.replica.leader_epoch;
         let end_before = partition.log.log_end_offset();
         let now = turn.now;
@@ -175,7 +178,7 @@ impl Shard {
 }
 
 /// The refusals that end by themselves, so that producers retry them.
-fn check_writable(partition: &Partition, acks: i16) -> Result<(), ErrorCode> {
+pub(crate) fn check_writable(partition: &Partition, acks: i16) -> Result<(), ErrorCode> {
     partition.check_leader(-1)?;
     if partition.awaits_recovery_points.is_some() {
         // The log cannot accept records until its recovery point is checkpointed. Use NOT_LEADER_OR_FOLLOWER for

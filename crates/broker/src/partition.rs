@@ -7,6 +7,7 @@ use actor::event::DirectoryIndex;
 use actor::message::{PartitionPlace, WorkId};
 use actor::metrics::TopicCounts;
 use metadata::configs::TopicConfig;
+use mirror_rules::state::Phase;
 use platform::{Planted, Time, is_planted};
 use protocol::{ErrorCode, Str};
 use replication::{Assignment, FollowerFetch, FollowerRefused, LeadershipChange, OwnLog, ReplicaState};
@@ -62,6 +63,8 @@ pub(crate) struct Partition {
     pub topic: Str,
     /// True for an internal topic, to which only Kafka's own admin client may write.
     pub is_internal: bool,
+    /// Set while only a mirror may write.
+    pub mirror: Option<Phase>,
     pub directory: DirectoryIndex,
     pub log: ReplicaLog,
     pub replica: ReplicaState,
@@ -123,6 +126,7 @@ impl Partition {
         let mut partition = Partition {
             id,
             is_internal: is_internal(&topic),
+            mirror: None,
             topic,
             directory,
             log,

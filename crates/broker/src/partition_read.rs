@@ -401,7 +401,7 @@ impl Partition {
         if item.last_fetched_epoch < 0 {
             return Ok(None);
         }
-        let (epoch, end) = self.log.end_offset_for_epoch(LeaderEpoch(item.last_fetched_epoch));
+        let (epoch, end) = self.end_of_epoch(LeaderEpoch(item.last_fetched_epoch));
         // Return OFFSET_OUT_OF_RANGE if the fetcher's epoch is newer than any in this log, or if its offset is below
         // the log start offset. The fetcher then asks for the log's start and end offsets.
         if epoch.0 < 0 || end.0 < 0 || item.fetch_offset < self.log.log_start_offset().0 {

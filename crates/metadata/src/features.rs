@@ -13,6 +13,8 @@ pub const METADATA_VERSION: &str = "metadata.version";
 pub const KRAFT_VERSION: &str = "kraft.version";
 /// Marks the registration of a broker that reports the logs of leaderless partitions. It is never finalized.
 pub const LOG_REPORTS: &str = "barnabas.log.reports";
+/// Marks the registration of a broker that keeps producers out of mirrored topics. It is never finalized.
+pub const MIRRORS: &str = "barnabas.mirrors";
 pub const TRANSACTION_VERSION: &str = "transaction.version";
 pub const GROUP_VERSION: &str = "group.version";
 pub const ELIGIBLE_LEADER_REPLICAS_VERSION: &str = "eligible.leader.replicas.version";

@@ -159,9 +159,9 @@ impl RefusedParts {
             // As in Kafka, the levels of a controller's loggers are reserved for those who may act as a node.
             let is_level =
                 (operation, resource_type) == (Operation::AlterConfigs, ConfigResource::BROKER_LOGGER);
-            // The balancer's jobs move replicas, for which Kafka asks for Alter.
-            let is_job = (operation, resource_type, name)
-                == (Operation::AlterConfigs, ConfigResource::BROKER, balancer::state::RESOURCE);
+            // The balancer's jobs move replicas, for which Kafka asks for Alter. Mirrors create ACLs, which needs it too.
+            let is_job = (operation, resource_type) == (Operation::AlterConfigs, ConfigResource::BROKER)
+                && [balancer::state::RESOURCE, mirror_rules::state::RESOURCE].contains(&name);
             let may = principal.may(if is_level { Operation::ClusterAction } else { operation }, owner)
                 && (!is_job || principal.may(Operation::Alter, owner));
             if !may {
@@ -207,8 +207,23 @@ impl RefusedParts {
             }),
             _ => {}
         }
+        refused.take_mirrored_topics(request, principal);
         refused.take_dead_letters(request, principal, image);
         refused
+    }
+
+    /// Removes the new topics that a mirror would fill, unless the client may manage mirrors.
+    fn take_mirrored_topics(&mut self, request: &mut Request, principal: &Principal) {
+        let Request::CreateTopics(request) = request else { return };
+        let is_refused = |topic: &mut m::create_topics_request::CreatableTopic| {
+            topic.configs.iter().any(|config| config.name == mirror_rules::state::CREATION_KEY)
+                && !principal.may(Operation::Alter, Resource::Cluster)
+        };
+        let topics: Vec<_> = request.topics.extract_if(.., is_refused).collect();
+        if !topics.is_empty() {
+            let part = m::CreateTopicsRequest { topics, ..Default::default() };
+            self.0.extend(refusal(&part.into(), ErrorCode::ClusterAuthorizationFailed));
+        }
     }
 
     /// Removes the groups whose configs of dead letters the client may not set.

@@ -117,7 +117,11 @@ impl Quorum {
             return;
         }
         let (image, delta) = self.loader.publish();
-        if self.config.str("barnabas.backup.url").is_some_and(|url| !url.trim().is_empty()) {
+        let has_backups = self.config.str("barnabas.backup.url").is_some_and(|url| !url.trim().is_empty());
+        if has_backups
+            || image.has_mirrors()
+            || delta.configs.contains(&metadata::image::ConfigResource::mirrors())
+        {
             turn.effects.push(Effect::Metadata(last, Arc::new(image.clone())));
         }
         let kraft_version = self.raft.quorum().kraft_version();

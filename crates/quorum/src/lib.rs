@@ -230,7 +230,11 @@ impl Quorum {
             // Nothing to do: listeners opened at runtime are client listeners, which the shards serve.
             Event::ListenerOpened { .. } => {}
             // The metadata log is never compacted, and its records have no schema ids.
-            Event::Cleaned(_) | Event::Stored(_) | Event::SchemaChecked(_) | Event::ServiceFailures(_) => {}
+            Event::Cleaned(_)
+            | Event::Stored(_)
+            | Event::SchemaChecked(_)
+            | Event::ServiceFailures(_)
+            | Event::MirrorReport(_) => {}
             Event::ShardDelay { shard, waited_ms, blocked_ms } => {
                 self.own_health.on_shard_delay(shard, waited_ms, blocked_ms);
             }

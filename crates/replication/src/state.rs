@@ -307,6 +307,13 @@ impl ReplicaState {
         self.high_watermark = self.high_watermark.max(log_start_offset).min(log_end_offset);
     }
 
+    /// Called after the leader of a mirrored partition has removed records. What its followers have reported so far may
+    /// be those records, and must not commit the new ones at the same offsets.
+    pub fn on_leader_truncated(&mut self, log_end_offset: Offset, now_us: u64) {
+        self.epoch_start = self.epoch_start.min(log_end_offset);
+        self.reset_followers(false, true, log_end_offset, now_us);
+    }
+
     /// False while the high watermark of a new leader is below the offset at which its epoch began. The leader does not
     /// know yet whether the records in between are committed, although its predecessor may have acknowledged them.
     pub fn has_reached_epoch_start(&self) -> bool {

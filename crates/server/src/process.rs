@@ -325,6 +325,11 @@ impl Supervisor {
                     }
                 }
                 Notice::ServicesChanged => self.publish_service_failures(),
+                Notice::MirrorReport(report) => {
+                    for shard in self.mailboxes.actors().filter(|id| *id != ActorId::Quorum) {
+                        self.mailboxes.post(shard, Mail::Event(Event::MirrorReport(Arc::clone(&report))));
+                    }
+                }
                 Notice::FetchKeys(url) => self.logins.fetch_keys(&url),
                 Notice::CheckSchema(shard, question) => self.check_schema(shard, *question),
                 Notice::ConnectionQuotas(rates, windows) => {
@@ -365,6 +370,7 @@ impl Supervisor {
                         events,
                         services,
                         backups,
+                        mirrors: self.handle.as_ref().and_then(|node| node.mirrors()),
                         ..Scrape::default()
                     };
                     if self.scrape_collector.begin(reply, self.mailboxes.shard_count() + 1, about) {
@@ -408,7 +414,8 @@ impl Supervisor {
         let statuses = self.handle.iter().flat_map(|node| node.service_statuses());
         let of_services = statuses.filter_map(|(name, status)| Some((name, status.failure?)));
         let of_backups = self.handle.iter().filter_map(|node| Some(("backups", node.backups()?.failure?)));
-        let failures: Arc<[_]> = of_services.chain(of_backups).collect();
+        let of_mirrors = self.handle.iter().filter_map(|node| Some(("mirrors", node.mirrors()?.failure?)));
+        let failures: Arc<[_]> = of_services.chain(of_backups).chain(of_mirrors).collect();
         for shard in self.mailboxes.actors().filter(|id| *id != ActorId::Quorum) {
             self.mailboxes.post(shard, Mail::Event(Event::ServiceFailures(Arc::clone(&failures))));
         }

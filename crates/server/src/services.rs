@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use actor::cluster_event::{ClusterEvent, EventKind};
 pub use actor::schemas::{Field, SchemaAnswer, SchemaId, SchemaQuestion};
@@ -22,6 +22,7 @@ pub(crate) const SCRAPE_TIME_MAX: Duration = Duration::from_secs(5);
 pub type StartServices<'a> = &'a dyn Fn(&Arc<NodeHandle>) -> Result<Vec<String>>;
 
 type Watcher = Box<dyn Fn(&NodeHandle) + Send>;
+type MetadataWatcher = Box<dyn FnMut(&MetadataImage) + Send>;
 type Action = Box<dyn FnOnce(&NodeHandle) + Send>;
 /// Takes the answer of the schema registry to the shard that has asked.
 pub type SchemaReply = Box<dyn FnOnce(SchemaAnswer) + Send>;
@@ -62,6 +63,24 @@ pub struct BackupStatus {
     pub failure: Option<String>,
 }
 
+/// The last report of the mirror service.
+#[derive(Clone, Debug)]
+pub struct MirrorStatus {
+    pub received: Instant,
+    /// Lines for clients, which the node does not read.
+    pub report: Arc<str>,
+    pub gauges: BTreeMap<String, MirrorGauges>,
+    pub failure: Option<String>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct MirrorGauges {
+    pub lag_records: i64,
+    pub lag_ms: i64,
+    pub skipped_records: i64,
+    pub problem_count: usize,
+}
+
 pub struct NodeHandle {
     pub config: Arc<StaticConfig>,
     pub events: Arc<EventLog>,
@@ -74,9 +93,11 @@ pub struct NodeHandle {
     schema_checker: OnceLock<SchemaChecker>,
     notices: OnceLock<mpsc::Sender<Notice>>,
     services: Mutex<BTreeMap<&'static str, ServiceStatus>>,
-    /// Only a node that makes backups has these two.
+    /// Only a node with backups or mirrors has these.
     metadata: Mutex<Option<(i64, Arc<MetadataImage>)>>,
+    metadata_watcher: Mutex<Option<MetadataWatcher>>,
     backups: Mutex<Option<BackupStatus>>,
+    mirrors: Mutex<Option<MirrorStatus>>,
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -98,7 +119,9 @@ impl NodeHandle {
             notices,
             services: Mutex::default(),
             metadata: Mutex::default(),
+            metadata_watcher: Mutex::default(),
             backups: Mutex::default(),
+            mirrors: Mutex::default(),
         })
     }
 
@@ -120,7 +143,34 @@ impl NodeHandle {
     }
 
     pub(crate) fn set_metadata(&self, offset: i64, image: Arc<MetadataImage>) {
-        *lock(&self.metadata) = Some((offset, image));
+        *lock(&self.metadata) = Some((offset, Arc::clone(&image)));
+        if let Some(watcher) = &mut *lock(&self.metadata_watcher) {
+            watcher(&image);
+        }
+    }
+
+    /// Calls `watcher` with the metadata, now and after each change. It replaces the one before.
+    pub fn watch_metadata(&self, mut watcher: impl FnMut(&MetadataImage) + Send + 'static) {
+        let mut slot = lock(&self.metadata_watcher);
+        if let Some(image) = self.metadata_including(0) {
+            watcher(&image);
+        }
+        *slot = Some(Box::new(watcher));
+    }
+
+    pub fn set_mirrors(&self, status: MirrorStatus) {
+        let report = Arc::clone(&status.report);
+        let failure = status.failure.clone();
+        let before = lock(&self.mirrors).replace(status).and_then(|before| before.failure);
+        let Some(notices) = self.notices.get() else { return };
+        let _ = notices.send(Notice::MirrorReport(report));
+        if failure != before {
+            let _ = notices.send(Notice::ServicesChanged);
+        }
+    }
+
+    pub(crate) fn mirrors(&self) -> Option<MirrorStatus> {
+        lock(&self.mirrors).clone()
     }
 
     /// The committed metadata, if it includes the record at `offset`.

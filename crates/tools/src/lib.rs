@@ -44,6 +44,7 @@ pub mod live;
 mod log_dirs;
 mod metadata_quorum;
 mod metadata_shell;
+mod mirrors;
 mod options;
 mod output;
 mod produce;
@@ -180,6 +181,7 @@ const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("schemas", schemas::main, ToolArguments::Options(&schemas::COMMAND_LINE)),
     ("topics-alter", topics::alter::main, ToolArguments::Options(&topics::alter::COMMAND_LINE)),
     ("dead-letters", dead_letters::main, ToolArguments::Options(&dead_letters::COMMAND_LINE)),
+    ("mirror", mirrors::main, ToolArguments::Options(&mirrors::COMMAND_LINE)),
     ("tiered-storage", tiered_storage::main, ToolArguments::Options(&tiered_storage::COMMAND_LINE)),
     ("scram-users", users::main, ToolArguments::Options(&users::COMMAND_LINE)),
 ];

@@ -2,6 +2,7 @@
 
 mod acl;
 mod clients;
+mod cluster_mirror;
 mod connect;
 mod connect_cluster;
 mod connectors;
@@ -92,6 +93,8 @@ enum Command {
     Storage(storage::Storage),
     /// Run the examples for pytest, JUnit and Go in docs/guides/temporary-node-for-tests.md
     Testing,
+    /// Mirror Kafka 2.8, 3.9, 4.3 and Barnabas under load and kills, and then promote, fail over and fail back
+    ClusterMirror(cluster_mirror::ClusterMirror),
     /// Compare tiered storage with Apache Kafka and Aiven's plugin, and migrate a tiered cluster both ways
     Tiering(tiering::Tiering),
     /// Compare certificate checks and principals with Apache Kafka's, and read the stores of keytool
@@ -127,6 +130,7 @@ impl Interop {
             Command::SchemaRegistry(command) => command.run(),
             Command::Storage(command) => command.run(),
             Command::Testing => testing::run(),
+            Command::ClusterMirror(command) => command.run(),
             Command::Tiering(command) => command.run(),
             Command::Tls => tls::run(),
             Command::Upgrade(command) => command.run(),

@@ -119,7 +119,10 @@ fn check_names(address: &str) -> Result<()> {
     install::debian("curl")?;
     let page =
         quietly(Command::new("curl").args(["-fsS", "-m", "60", &format!("http://{address}/metrics")]))?;
-    let served = metric_names(&page);
+    let mut served = metric_names(&page);
+    // Only a node with a mirror has these. A test of the server generates this page from the code.
+    let reference = fs::read_to_string(root().join("docs/reference/metrics.md"))?;
+    served.extend(metric_names(&reference).into_iter().filter(|name| name.starts_with("barnabas_mirror_")));
     for file in [RULES, DASHBOARD, "docs/operations/monitoring.md", "docs/operations/scaling.md"] {
         let text = fs::read_to_string(root().join(file)).context(file)?;
         let missing: Vec<&str> = metric_names(&text).difference(&served).copied().collect();

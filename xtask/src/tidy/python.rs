@@ -5,11 +5,12 @@ use anyhow::Result;
 use crate::support::connector_programs::{self, RECIPES};
 use crate::support::{install, shell};
 
-const SCRIPTS: [&str; 6] = [
+const SCRIPTS: [&str; 7] = [
     "bench/balancing/balancing.py",
     "bench/instructions",
     "bench/services/services.py",
     "compat/kafka-suite/score.py",
+    "compat/python/cluster_mirror.py",
     "compat/python/restore.py",
     "compat/python/stall_shards.py",
 ];

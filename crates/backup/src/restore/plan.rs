@@ -205,6 +205,13 @@ impl Plan {
         if is_topic && !is_wanted(&resource.name, options) || resource.is_balancer_state() || is_throttle {
             return None;
         }
+        if resource.is_mirrors() {
+            let warning = "mirrors are not restored, so their topics accept producers".to_owned();
+            if !self.warnings.contains(&warning) {
+                self.warnings.push(warning);
+            }
+            return None;
+        }
         if resource.resource_type == ConfigResource::BROKER && !resource.name.is_empty() {
             // The new broker of this id is another machine, with other listeners and key stores.
             self.warnings

@@ -56,6 +56,10 @@ impl Parent {
         self.send(&ToNode::Backup(status, failures));
     }
 
+    pub fn report_mirrors(&self, lines: Vec<mirror::ReportLine>) {
+        self.send(&ToNode::Mirrors(lines));
+    }
+
     /// Exits, and the node starts a new process.
     pub fn fail(&self, reason: String) -> ! {
         self.send(&ToNode::Failed(reason));
@@ -116,11 +120,13 @@ fn serve(parent: &Arc<Parent>, start: Start, listeners: Vec<TcpListener>) -> Res
     let config = StaticConfig::parse(&start.given).map_err(|error| anyhow::anyhow!(error.message))?;
     let node = NodeHandle::new(Arc::new(config), &start.ports);
     node.reconfigure(&Arc::new(start.current));
+    let mut mirror_plans = None;
     match start.role {
         Role::Console(links) => crate::console::serve_for_node(&node, parent, &links, listeners)?,
         Role::Registry => crate::schema_registry::serve_for_node(&node, parent, listeners)?,
         Role::Connect(worker) => crate::connect::serve_for_node(&node, parent, &worker, listeners)?,
         Role::Backup => crate::backup::serve_for_node(&node, parent)?,
+        Role::Mirror => mirror_plans = Some(crate::mirrors::serve_for_node(&node, parent)?),
     }
     let mut is_node_stopping = false;
     for message in messages {
@@ -131,6 +137,11 @@ fn serve(parent: &Arc<Parent>, start: Start, listeners: Vec<TcpListener>) -> Res
             ToService::Stop | ToService::Terminated => break,
             ToService::Reconfigured(properties) => node.reconfigure(&Arc::new(properties)),
             ToService::LogDirectives(directives) => server::set_node_directives(&directives),
+            ToService::MirrorPlan(plan) => {
+                if let Some(plans) = &mirror_plans {
+                    plans.send_replace(*plan);
+                }
+            }
             ToService::CheckSchema(number, question) => {
                 let parent = Arc::clone(parent);
                 let reply = move |answer| parent.send(&ToNode::SchemaChecked(number, answer));

@@ -53,6 +53,7 @@ pub enum ToService {
     Terminated,
     Reconfigured(Properties),
     LogDirectives(String),
+    MirrorPlan(Box<mirror::Plan>),
     CheckSchema(u64, Question),
     /// The response to the `ToNode::Request` with this number.
     Response(u64, Response),
@@ -67,6 +68,7 @@ pub enum ToNode {
     Request(u64, Request),
     /// With the number of failures, which includes those that the status does not repeat.
     Backup(backup::Status, u64),
+    Mirrors(Vec<mirror::ReportLine>),
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! The services of a node: the console with the REST API, the schema registry, Connect and backups. The node
+//! The services of a node: the console with the REST API, the schema registry, Connect, backups and mirrors. The node
 //! checks their settings and binds their listeners, and each runs in a child process of the same program (decision 0024).
 
 mod child;

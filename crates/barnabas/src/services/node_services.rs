@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use metadata::configs::StaticConfig;
+use metadata::image::MetadataImage;
 use server::configuration::ConfigurationValues;
 use server::services::{NodeHandle, Stage};
 
@@ -24,8 +25,11 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(120);
 pub struct NodeServices {
     registry: NodeRegistry,
     console: NodeConsole,
-    supervisors: Mutex<Vec<Arc<Supervisor>>>,
+    supervisors: Supervisors,
 }
+
+#[derive(Clone, Default)]
+struct Supervisors(Arc<Mutex<Vec<Arc<Supervisor>>>>);
 
 struct Supervisor {
     handle: Handle,
@@ -36,7 +40,11 @@ struct Supervisor {
 impl NodeServices {
     pub fn reserve(given: &mut ConfigurationValues) -> Result<NodeServices> {
         let registry = NodeRegistry::reserve(given)?;
-        Ok(NodeServices { registry, console: NodeConsole::reserve(given)?, supervisors: Mutex::default() })
+        Ok(NodeServices {
+            registry,
+            console: NodeConsole::reserve(given)?,
+            supervisors: Supervisors::default(),
+        })
     }
 
     /// Fails as the start would. Returns the warnings, and lines about the services.
@@ -66,10 +74,16 @@ impl NodeServices {
         for service in
             [connect_service, registry.service, console_service, backup_service].into_iter().flatten()
         {
-            self.supervise(node, service).context("cannot start a thread")?;
+            let handle = self.supervisors.add(node, service).context("cannot start a thread")?;
+            node.at(Stage::Ready, move |_| handle.send(Command::Ready));
         }
-        let supervisors = self.supervisors.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        node.at(Stage::Stopping, move |_| {
+        if node.config.roles.broker {
+            self.supervisors.add_mirrors_when_needed(node);
+        }
+        let supervisors = self.supervisors.clone();
+        node.at(Stage::Stopping, move |node| {
+            node.watch_metadata(|_| ());
+            let supervisors = supervisors.all();
             for supervisor in &supervisors {
                 supervisor.handle.send(Command::Send(ToService::NodeStopping));
             }
@@ -79,8 +93,38 @@ impl NodeServices {
         });
         Ok([registry.line, connect_line, console_line, backup_line].into_iter().flatten().collect())
     }
+}
 
-    fn supervise(&self, node: &Arc<NodeHandle>, service: Service) -> std::io::Result<()> {
+impl Supervisors {
+    fn all(&self) -> Vec<Arc<Supervisor>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// A cluster without mirrors has neither the process nor its supervisor.
+    fn add_mirrors_when_needed(&self, node: &Arc<NodeHandle>) {
+        let supervisors = self.clone();
+        let weak = Arc::downgrade(node);
+        let mut handle = None;
+        let watcher = move |image: &MetadataImage| {
+            if handle.is_none()
+                && image.has_mirrors()
+                && let Some(node) = weak.upgrade()
+            {
+                let service = Service { role: Role::Mirror, listeners: Vec::new(), is_eager: true };
+                match supervisors.add(&node, service) {
+                    Ok(added) => handle.insert(added).send(Command::Ready),
+                    Err(error) => node
+                        .report_service_failure(format!("the mirror service cannot start a thread: {error}")),
+                }
+            }
+            if let Some(handle) = &handle {
+                handle.send(Command::Metadata);
+            }
+        };
+        node.at(Stage::Ready, move |node| node.watch_metadata(watcher));
+    }
+
+    fn add(&self, node: &Arc<NodeHandle>, service: Service) -> std::io::Result<Handle> {
         let role = service.role.clone();
         let (handle, thread) = supervisor::start(node, service)?;
         let supervisor = Supervisor {
@@ -88,7 +132,7 @@ impl NodeServices {
             thread: Mutex::new(Some(thread)),
             has_orderly_stop: role.has_orderly_stop(),
         };
-        self.supervisors.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::new(supervisor));
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).push(Arc::new(supervisor));
         if matches!(role, Role::Registry) {
             let handle = handle.clone();
             node.check_schemas_with(move |question, reply| {
@@ -101,14 +145,13 @@ impl NodeServices {
         server::watch_node_directives(move |directives| {
             for_levels.send(Command::Send(ToService::LogDirectives(directives.to_owned())));
         });
-        node.at(Stage::Ready, move |_| handle.send(Command::Ready));
-        Ok(())
+        Ok(handle)
     }
 }
 
 impl Drop for NodeServices {
     fn drop(&mut self) {
-        for supervisor in self.supervisors.get_mut().unwrap_or_else(PoisonError::into_inner) {
+        for supervisor in self.supervisors.all() {
             supervisor.stop(Duration::ZERO);
         }
     }

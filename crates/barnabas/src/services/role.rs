@@ -15,6 +15,7 @@ pub enum Role {
     Registry,
     Connect(NodeConnect),
     Backup,
+    Mirror,
 }
 
 pub const CONSOLE_MEMORY: &str = "barnabas.console.memory.max.bytes";
@@ -29,6 +30,7 @@ impl Role {
             Role::Registry => "schema-registry",
             Role::Connect(_) => "connect",
             Role::Backup => "backup",
+            Role::Mirror => "mirror",
         }
     }
 
@@ -39,6 +41,7 @@ impl Role {
             Role::Registry => "the schema registry",
             Role::Connect(_) => "Kafka Connect",
             Role::Backup => "the backup service",
+            Role::Mirror => "the mirror service",
         }
     }
 
@@ -48,6 +51,7 @@ impl Role {
             Role::Registry => REGISTRY_MEMORY,
             Role::Connect(_) => CONNECT_MEMORY,
             Role::Backup => "barnabas.backup.memory.max.bytes",
+            Role::Mirror => "barnabas.mirror.memory.max.bytes",
         }
     }
 
@@ -60,7 +64,7 @@ impl Role {
         }
     }
 
-    /// Whether the service has offsets to commit or a group to leave while its node still serves. Backups stop then too,
+    /// Whether the service has offsets to commit or a group to leave while its node still serves. Backups and mirrors stop then too,
     /// or they would report the node's end as a failure.
     pub fn has_orderly_stop(&self) -> bool {
         !matches!(self, Role::Console(_))

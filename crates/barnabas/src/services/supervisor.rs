@@ -51,6 +51,8 @@ pub struct Service {
 pub enum Command {
     Ready,
     Send(ToService),
+    /// The node's metadata has changed.
+    Metadata,
     CheckSchema(SchemaQuestion, SchemaReply),
     /// The response to a request of the process with this id.
     Respond(u32, ToService),
@@ -95,6 +97,8 @@ pub fn start(node: &Arc<NodeHandle>, service: Service) -> io::Result<(Handle, Jo
         kill_at: None,
         questions: BTreeMap::new(),
         next_question: 0,
+        has_new_metadata: false,
+        mirror_plan: None,
     };
     let thread = std::thread::Builder::new().name("supervisor".to_owned());
     Ok((handle, thread.spawn(move || supervisor.run(&inbox))?))
@@ -117,6 +121,9 @@ struct Supervisor {
     /// The questions of schema validation that the process has not answered, the oldest first.
     questions: BTreeMap<u64, (Instant, SchemaReply)>,
     next_question: u64,
+    has_new_metadata: bool,
+    /// The last plan that the process has got.
+    mirror_plan: Option<mirror::Plan>,
 }
 
 impl Supervisor {
@@ -128,6 +135,7 @@ impl Supervisor {
                 self.on_command(command);
             }
             self.start_if_due();
+            self.send_mirror_plan();
             self.check_process();
         }
     }
@@ -158,6 +166,7 @@ impl Supervisor {
                 self.send(&ToService::Ready);
             }
             Command::Send(message) => self.send(&message),
+            Command::Metadata => self.has_new_metadata = true,
             Command::CheckSchema(question, reply) => self.ask(question, reply),
             Command::Respond(pid, message) if self.status.pid == Some(pid) => self.send(&message),
             Command::Respond(..) => {}
@@ -175,6 +184,20 @@ impl Supervisor {
     fn send(&mut self, message: &ToService) {
         if let Some(process) = &mut self.process {
             process.send(message);
+        }
+    }
+
+    /// Only the newest metadata counts, so a burst of changes costs one plan.
+    fn send_mirror_plan(&mut self) {
+        let is_due = std::mem::take(&mut self.has_new_metadata) || self.mirror_plan.is_none();
+        if !matches!(self.service.role, Role::Mirror) || self.process.is_none() || !is_due {
+            return;
+        }
+        let Some(image) = self.node.metadata_including(0) else { return };
+        let plan = mirror::Plan::new(&image, self.node.config.node_id);
+        if self.mirror_plan.as_ref() != Some(&plan) {
+            self.send(&ToService::MirrorPlan(Box::new(plan.clone())));
+            self.mirror_plan = Some(plan);
         }
     }
 
@@ -250,7 +273,10 @@ impl Supervisor {
                 ToNode::Backup(status, failures) if is_backup => {
                     crate::backup::on_status(&self.node, status, failures)
                 }
-                ToNode::Request(_, Request::Metadata(_)) | ToNode::Backup(..) => {}
+                ToNode::Mirrors(lines) if matches!(self.service.role, Role::Mirror) => {
+                    crate::mirrors::on_report(&self.node, &lines)
+                }
+                ToNode::Request(_, Request::Metadata(_)) | ToNode::Backup(..) | ToNode::Mirrors(_) => {}
             }
         }
     }
@@ -305,6 +331,7 @@ impl Supervisor {
     fn end_process(&mut self) {
         let Some(process) = self.process.take() else { return };
         let reason: String = process.end().chars().take(REASON_CHARS_MAX).collect();
+        self.mirror_plan = None;
         self.status.pid = None;
         self.status.memory_bytes = 0;
         for (_, reply) in std::mem::take(&mut self.questions).into_values() {

@@ -137,8 +137,9 @@ fn find_fault(
     name: &Str,
     wanted: &dyn Fn(Properties) -> Properties,
 ) -> Option<String> {
-    // Any broker forwards changes of the balancer's state, which only the controller can judge.
-    if resource_type != ConfigResource::BROKER || name == balancer::state::RESOURCE {
+    // Any broker forwards changes of the balancer's state and of mirrors, which only the controller can judge.
+    let is_state = [balancer::state::RESOURCE, mirror_rules::state::RESOURCE].contains(&name.as_str());
+    if resource_type != ConfigResource::BROKER || is_state {
         return None;
     }
     let node = shard.node.node_id.0;

@@ -8,6 +8,7 @@ use actor::requests::describe_configs::{Known, describe, refuse};
 use balancer::state::{Key, RESOURCE};
 use metadata::controller::BalancerSettings;
 use metadata::image::ConfigResource;
+use mirror_rules::state as mirrors;
 use protocol::Response;
 use protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
@@ -49,11 +50,14 @@ pub(crate) fn handle(
         asks_for_status.filter_map(|resource| Some((status_key(&resource)?, resource))).collect();
     let asks_for_state = request.resources.extract_if(.., |resource| is_for_balancer(resource));
     let balancer = asks_for_state.last().map(|resource| balancer_state(shard, resource));
+    let asks_for_mirrors = request.resources.extract_if(.., |resource| is_for_mirrors(resource));
+    let mirrors = asks_for_mirrors.last().map(|resource| mirror_state(shard, resource));
     let (image, dynamic) = (&shard.cluster.image, &shard.cluster.dynamic);
     let known = Known { image, dynamic, node: &shard.node, loggers: &shard.loggers };
     let mut response = describe(known, &request);
     response.results.extend(refused);
-    response.results.extend(statuses.into_iter().map(|(key, resource)| status(shard, key, resource)));
+    response.results.extend(statuses.into_iter().map(|(key, resource)| status(shard, turn, key, resource)));
+    response.results.extend(mirrors);
     response.results.extend(balancer);
     if !groups.is_empty() {
         return shard.gather_share_activity(turn, call, response, groups);
@@ -67,13 +71,22 @@ fn status_key(resource: &DescribeConfigsResource) -> Option<&'static str> {
     else {
         return None;
     };
-    [SERVICE_FAILURES, PROCESS_USAGE].into_iter().find(|key| name.as_str() == *key)
+    [SERVICE_FAILURES, PROCESS_USAGE, mirrors::STATUS_KEY].into_iter().find(|key| name.as_str() == *key)
 }
 
-fn status(shard: &Shard, key: &'static str, resource: DescribeConfigsResource) -> DescribeConfigsResult {
+fn status(
+    shard: &Shard,
+    turn: &Turn,
+    key: &'static str,
+    resource: DescribeConfigsResource,
+) -> DescribeConfigsResult {
     let values: Vec<String> = if key == PROCESS_USAGE {
         let usage = (shard.node.settings.process_usage)();
         usage.iter().map(|(cpu_ms, resident_bytes)| format!("{cpu_ms},{resident_bytes}")).collect()
+    } else if key == mirrors::STATUS_KEY {
+        let fresh = shard.mirror_report.iter().filter(|(until_us, _)| turn.now.monotonic_us < *until_us);
+        // A string of the protocol has at most 32 KiB, so each line is a value.
+        fresh.flat_map(|(_, report)| report.lines()).map(str::to_owned).collect()
     } else {
         shard.service_failures.iter().map(|(service, reason)| format!("{service}: {reason}")).collect()
     };
@@ -108,6 +121,29 @@ fn balancer_state(shard: &Shard, resource: DescribeConfigsResource) -> DescribeC
         ..Default::default()
     });
     result(resource, configs.collect())
+}
+
+fn is_for_mirrors(resource: &DescribeConfigsResource) -> bool {
+    resource.resource_type == ConfigResource::BROKER && resource.resource_name == mirrors::RESOURCE
+}
+
+/// The mirrors and their topics, without secrets.
+fn mirror_state(shard: &Shard, resource: DescribeConfigsResource) -> DescribeConfigsResult {
+    let describe = |(key, value): (mirrors::Key, &str)| {
+        let is_sensitive = match key {
+            mirrors::Key::Setting { key, .. } => !mirror_rules::keys::is_public(key),
+            mirrors::Key::Topic(_) | mirrors::Key::Diverged { .. } => false,
+            mirrors::Key::Acl { .. } | mirrors::Key::Epoch { .. } => return None,
+        };
+        let value = (!is_sensitive).then(|| value.into());
+        Some(DescribeConfigsResourceResult {
+            name: key.to_string().into(),
+            value,
+            is_sensitive,
+            ..Default::default()
+        })
+    };
+    result(resource, shard.cluster.image.mirrors().entries().filter_map(describe).collect())
 }
 
 fn result(

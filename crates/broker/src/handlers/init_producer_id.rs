@@ -7,6 +7,8 @@ use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::message::{Message, ProducerIdBlock};
 use coordinator::runtime::ProducerIds as _;
+use metadata::image::MetadataImage;
+use mirror_rules::PRODUCER_IDS_MIN;
 use protocol::messages::init_producer_id_request::InitProducerIdRequest;
 use protocol::messages::init_producer_id_response::InitProducerIdResponse;
 use protocol::{ErrorCode, Response};
@@ -31,6 +33,14 @@ impl ProducerIds {
     /// coordinator cannot wait when it needs an id.
     pub fn prefetch(&mut self) {
         self.is_block_needed = self.left == 0;
+    }
+
+    /// Gives up a block from before the cluster's first mirror, because the source may have used the same ids.
+    pub fn on_image(&mut self, image: &MetadataImage) {
+        if self.left > 0 && self.next < PRODUCER_IDS_MIN && image.next_producer_id >= PRODUCER_IDS_MIN {
+            self.left = 0;
+            self.prefetch();
+        }
     }
 
     pub fn request_block_if_needed(&mut self, turn: &mut Turn) {

@@ -64,7 +64,7 @@ pub(crate) fn end_of(
         None => Err(shard.cluster.missing_partition_error(id)),
         Some(partition) => partition
             .check_leader(current_leader_epoch)
-            .map(|()| partition.log.end_offset_for_epoch(LeaderEpoch(leader_epoch))),
+            .map(|()| partition.end_of_epoch(LeaderEpoch(leader_epoch))),
     };
     match found {
         Err(error) => answer.error_code = error.code(),

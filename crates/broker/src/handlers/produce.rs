@@ -3,11 +3,12 @@
 //! disk. With acks=0 there is no response; after an error the connection closes instead. The first batch of a
 //! transaction in a partition waits for `transactions::admission`, and a batch with a new schema id for `validation`.
 
-use actor::authorizer::Operation;
+use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::event::ShardId;
 use actor::message::{Part, PartReply, PartitionPlace, ProduceItem, ProducePart, TransactionalProducer};
 use actor::metrics::TopicCounts;
+use mirror_rules::command::ACKS as MIRROR_ACKS;
 use platform::{Planted, is_planted};
 use protocol::messages::produce_request::{ProduceRequest, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
@@ -183,6 +184,9 @@ fn check_request(
     call: &Call,
     request: &mut ProduceRequest,
 ) -> Result<Option<TransactionalProducer>, ErrorCode> {
+    if request.acks == MIRROR_ACKS {
+        return shard.authorize(call, Operation::Alter, Resource::Cluster).map(|()| None);
+    }
     let producer = transactional_producer(request)?;
     if let Some(producer) = &producer {
         shard.authorize_transactional_write(call, &producer.transactional_id)?;
@@ -235,7 +239,7 @@ fn push(parts: &mut Vec<(ShardId, Vec<ProduceItem>)>, owner: ShardId, item: Prod
 
 /// Handles the batches that `handle` has passed on to this shard.
 pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part: ProducePart) {
-    match shard.validation.is_used {
+    match shard.validation.is_used && part.acks != MIRROR_ACKS {
         true => shard.validate(turn, origin, part),
         false => write_part(shard, turn, origin, part),
     }
@@ -293,9 +297,14 @@ fn append(
     };
     let bytes = records.len() as u64;
     let mut counts = TopicCounts { produce_requests: 1, ..TopicCounts::default() };
-    match shard.append_from_client(turn, slot, &records, acks, api_version) {
+    let outcome = match acks {
+        MIRROR_ACKS => shard.run_mirror_command(turn, slot, &records),
+        _ => shard.append_from_client(turn, slot, &records, acks, api_version),
+    };
+    match outcome {
         Ok(appended) => {
-            counts.bytes_in = bytes;
+            // A mirror's command counts its own batches.
+            counts.bytes_in = if acks == MIRROR_ACKS { 0 } else { bytes };
             counts.messages_in = (appended.end_offset.0 - appended.base_offset.0).unsigned_abs();
             answer.base_offset = appended.base_offset.0;
             answer.log_append_time_ms = appended.log_append_time_ms;

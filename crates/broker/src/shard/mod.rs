@@ -88,6 +88,8 @@ pub struct Shard {
     pub(crate) loggers: Loggers,
     /// The services of this node that have failed recently, with the reasons.
     pub(crate) service_failures: Arc<[(&'static str, String)]>,
+    /// The last report of the mirror service, and the monotonic time in microseconds until which it counts.
+    pub(crate) mirror_report: Option<(u64, Arc<str>)>,
     /// What the authorizer has refused in this turn.
     pub(crate) refusals: Refusals,
     pub(crate) stopping: bool,
@@ -121,6 +123,7 @@ impl Shard {
             wake_at: u64::MAX,
             metrics: Metrics::default(),
             service_failures: Arc::default(),
+            mirror_report: None,
             loggers: Loggers::new(node.settings.log_levels.clone()),
             refusals: Refusals::default(),
             node,
@@ -153,6 +156,7 @@ impl Shard {
             Event::Cleaned(cleaning) => self.cleaner.on_step_done(cleaning),
             Event::SchemaChecked(checked) => self.on_schema_answer(&mut turn, &checked.0, &checked.1),
             Event::ServiceFailures(failures) => self.service_failures = failures,
+            Event::MirrorReport(report) => self.on_mirror_report(&turn, report),
             Event::Tick => self.on_tick(&mut turn),
             Event::ListenerOpened { id, listener } => {
                 drop(self.requests.later_listeners.insert(id, listener))

@@ -19,6 +19,7 @@ mod log_directories;
 mod logins;
 mod lost_directories;
 mod metadata;
+mod mirrors;
 mod node;
 mod open_files;
 mod partitions;

@@ -195,6 +195,10 @@ impl Controller {
             batch.records.extend(self.alter_balancer_state(changes)?);
             return Ok(());
         }
+        if resource.is_mirrors() {
+            batch.records.extend(self.alter_mirrors(changes)?);
+            return Ok(());
+        }
         let current = self.image().properties(resource);
         let mut merged: Properties = current.clone();
         let mut records = Vec::new();
@@ -231,6 +235,7 @@ impl Controller {
         }
         if scope == Scope::Topic {
             self.check_tiered_configs(&resource.name, &merged)?;
+            self.check_mirrored_configs(&resource.name, &merged)?;
             self.check_config_policy(&resource.name, &merged, |name| changed.contains(name))?;
         }
         batch.records.extend(records);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use mirror_rules::state::CREATION_KEY;
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::create_topics_response::{CreatableTopicConfigs, CreatableTopicResult};
 use protocol::messages::{CreateTopicsRequest, CreateTopicsResponse};
@@ -85,6 +86,9 @@ impl Controller {
         context: &mut Context<'_>,
     ) -> Result<Created, ApiError> {
         self.check_name(&topic.name)?;
+        let mut topic = topic.clone();
+        let mirror = topic.configs.extract_if(.., |config| config.name == CREATION_KEY).last();
+        let topic = &topic;
         let configs = self.check_configs(topic)?;
         let placed = if topic.assignments.is_empty() {
             self.place_topic(topic, context)?
@@ -103,6 +107,14 @@ impl Controller {
         let topic_id = context.random.uuid();
         let mut records = vec![MetadataRecord::Topic(TopicRecord { name: topic.name.detached(), topic_id })];
         records.extend(config_records(topic));
+        if let Some(entry) = mirror {
+            records.push(self.mirror_new_topic(
+                topic_id,
+                &topic.name,
+                entry.value.as_deref().unwrap_or_default(),
+                &configs,
+            )?);
+        }
         if self.image().eligible_leader_replicas_enabled() && configs.contains_key("min.insync.replicas") {
             let topic_name = topic.name.detached();
             records.push(MetadataRecord::ClearElr(ClearElrRecord { topic_name }));

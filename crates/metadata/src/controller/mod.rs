@@ -24,6 +24,7 @@ mod health_tests;
 mod heartbeat;
 mod list_reassignments;
 mod log_report;
+mod mirrors;
 mod mutations;
 mod partition_change;
 mod periodic;

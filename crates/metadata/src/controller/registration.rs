@@ -12,7 +12,7 @@ use protocol::{ErrorCode, Str};
 
 use super::{Context, Controller, Outcome};
 use crate::configs::SecurityProtocol;
-use crate::features::{KRAFT_VERSION, METADATA_VERSION};
+use crate::features::{KRAFT_VERSION, METADATA_VERSION, MIRRORS};
 use crate::image::{is_reserved_directory, sorted_directories};
 
 impl Controller {
@@ -99,6 +99,9 @@ impl Controller {
         let listed = |name: &str| request.features.iter().any(|feature| feature.name == *name);
         if !listed(METADATA_VERSION) {
             return Err(ErrorCode::InvalidRegistration);
+        }
+        if !listed(MIRRORS) && self.image().has_mirrors() {
+            return Err(ErrorCode::UnsupportedVersion);
         }
         let missing = self.image().features.iter().any(|(name, level)| *level > 0 && !listed(name));
         if missing || (self.config.kraft_version > 0 && !listed(KRAFT_VERSION)) {

@@ -69,6 +69,14 @@ impl ConfigResource {
     pub fn is_balancer_state(&self) -> bool {
         *self == ConfigResource::balancer_state()
     }
+
+    pub fn mirrors() -> ConfigResource {
+        ConfigResource::new(Self::BROKER, Str::from_static(mirror_rules::state::RESOURCE))
+    }
+
+    pub fn is_mirrors(&self) -> bool {
+        *self == ConfigResource::mirrors()
+    }
 }
 
 /// The entity of a client quota: entity types with names, sorted by type. The name `None` stands for the default of the
@@ -128,6 +136,14 @@ impl MetadataImage {
 
     pub fn balancer_state(&self) -> balancer::state::State<'_> {
         balancer::state::State(self.properties(&ConfigResource::balancer_state()))
+    }
+
+    pub fn mirrors(&self) -> mirror_rules::state::State<'_> {
+        mirror_rules::state::State(self.properties(&ConfigResource::mirrors()))
+    }
+
+    pub fn has_mirrors(&self) -> bool {
+        self.mirrors().entries().any(|(key, _)| matches!(key, mirror_rules::state::Key::Setting { .. }))
     }
 
     /// The layers of a broker's configs. Variables in dynamic configs are not replaced.

@@ -10,6 +10,7 @@ mod fuzz;
 mod harness;
 mod kafka_log;
 mod manual;
+mod mirrors;
 mod random;
 mod recovery;
 mod tiered_storage;

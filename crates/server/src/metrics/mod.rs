@@ -8,6 +8,7 @@ mod client_telemetry;
 mod cluster;
 mod events;
 mod logins;
+mod mirrors;
 mod names;
 mod process;
 mod quotas;
@@ -33,7 +34,7 @@ pub(crate) use process::process_usage;
 use text::Exposition;
 pub use traffic::Traffic;
 
-use crate::services::{BackupStatus, ServiceStatus};
+use crate::services::{BackupStatus, MirrorStatus, ServiceStatus};
 use crate::transport::Certificate;
 
 /// The content of one scrape.
@@ -46,6 +47,7 @@ pub struct Scrape {
     pub events: BTreeMap<EventKind, u64>,
     pub services: BTreeMap<&'static str, ServiceStatus>,
     pub backups: Option<BackupStatus>,
+    pub mirrors: Option<MirrorStatus>,
     pub metrics: Metrics,
     pub traffic: Vec<(ActorId, Traffic)>,
 }
@@ -72,6 +74,9 @@ impl Scrape {
         services::write(&self.services, out)?;
         if let Some(status) = &self.backups {
             backups::write(status, out)?;
+        }
+        if let Some(status) = &self.mirrors {
+            mirrors::write(status, out)?;
         }
         audit::write(out)
     }

@@ -94,6 +94,7 @@ fn scrape() -> Scrape {
         events: Default::default(),
         services: Default::default(),
         backups: None,
+        mirrors: None,
         metrics,
         traffic: vec![(ActorId::Quorum, traffic)],
     }
@@ -127,6 +128,13 @@ fn the_manual_lists_every_metric() {
     scrape.services.insert("console", ServiceStatus::default());
     scrape.metrics.remote.insert("a".into(), Default::default());
     scrape.backups = Some(Default::default());
+    let received = std::time::Instant::now();
+    scrape.mirrors = Some(MirrorStatus {
+        received,
+        report: "".into(),
+        gauges: [("m".to_owned(), Default::default())].into(),
+        failure: None,
+    });
     scrape.metrics.shares.partitions.push(SharePartitionRow {
         group: "g".into(),
         topic: "a".into(),

@@ -109,12 +109,14 @@ pub enum Notice {
     FetchKeys(String),
     /// The SCRAM credentials or the ACLs are loaded or have changed.
     Permissions(Arc<actor::event::Permissions>),
-    /// The committed metadata up to this offset, for backups.
+    /// The committed metadata up to this offset, for backups and mirrors.
     Metadata(i64, Arc<metadata::image::MetadataImage>),
     /// A shard has a question for the schema registry.
     CheckSchema(ActorId, Box<actor::schemas::SchemaQuestion>),
     /// A service has failed, or has recovered.
     ServicesChanged,
+    /// What the mirror service has just reported.
+    MirrorReport(Arc<str>),
     /// An HTTP client wants to read all metrics.
     Scrape(std::sync::mpsc::Sender<Arc<Scrape>>),
 }

@@ -55,6 +55,11 @@ impl Log {
         Ok(())
     }
 
+    /// Called when a leader has appended mirrored batches. Its log is the truth from then on, as after any other append.
+    pub fn clear_uncertain_offset(&mut self) {
+        self.first_uncertain_offset = None;
+    }
+
     /// Reads the first uncertain offset that an earlier start of the node has stored. `None` if the recovery point has
     /// passed that offset since.
     pub(super) fn read_uncertain_offset(

@@ -225,6 +225,12 @@ impl Log {
         self.epochs.assign(epoch, self.end_offset);
     }
 
+    /// Forgets an epoch that has no record yet. The next batch of a mirror has a lower one, and would replace it together
+    /// with the epoch before.
+    pub fn drop_empty_epoch(&mut self) {
+        self.epochs.truncate_from_end(self.end_offset);
+    }
+
     /// The end offset of an epoch in this log, as OffsetForLeaderEpoch defines it.
     pub fn end_offset_for_epoch(&self, epoch: LeaderEpoch) -> EpochEnd {
         self.epochs.end_offset(epoch, self.end_offset)

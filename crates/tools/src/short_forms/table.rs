@@ -64,6 +64,46 @@ pub const FORMS: &[Form] = &[
         "Checks the object store against the list of remote segments, and changes nothing. Exits with 1 if it finds an error.",
         &["config", "url", "override", "deep", "json"],
     ),
+    form("mirror", "create", "mirror", &["--create", "--mirror", "{}"]).for_name("NAME").about(
+        "Checks another cluster, and starts to copy it with the same offsets.",
+        &["source", "source-config", "topics", "groups", "throttle", "config", "dry-run", "json"],
+    ),
+    form("mirror", "status", "mirror", &["--status", "--mirror", "{}"]).for_name("[NAME]").about(
+        "Shows the state, the lag and the problems of mirrored topics.",
+        &["topic", "json"],
+    ),
+    form("mirror", "alter", "mirror", &["--alter", "--mirror", "{}"]).for_name("NAME").about(
+        "Changes the patterns, the throttle or the credentials of a mirror.",
+        &["source", "source-config", "topics", "groups", "throttle", "config", "delete-config"],
+    ),
+    form("mirror", "pause", "mirror", &["--pause", "--mirror", "{}"]).for_name("NAME").about(
+        "Stops copying for now. The topics still refuse producers.",
+        &["topic"],
+    ),
+    form("mirror", "resume", "mirror", &["--resume", "--mirror", "{}"]).for_name("NAME").about(
+        "Copies again after a pause.",
+        &["topic"],
+    ),
+    form("mirror", "verify", "mirror", &["--verify", "--mirror", "{}"]).for_name("NAME").about(
+        "Compares the records of both clusters. Exits with 1 if they differ.",
+        &["topic", "source", "source-config", "json"],
+    ),
+    form("mirror", "promote", "mirror", &["--promote", "--mirror", "{}"]).for_name("NAME").about(
+        "Opens the topics to producers when the source is quiet and nothing lags. Loses nothing.",
+        &["topic", "all-topics", "timeout", "json"],
+    ),
+    form("mirror", "failover", "mirror", &["--failover", "--mirror", "{}"]).for_name("NAME").about(
+        "Opens the topics to producers at once. What is not copied is left behind, and a transaction can be torn.",
+        &["topic", "all-topics", "timeout", "json"],
+    ),
+    form("mirror", "follow", "mirror", &["--follow", "--mirror", "{}"]).for_name("NAME").about(
+        "Mirrors into topics that exist, such as those of the old primary. Lists what they would lose.",
+        &["topic", "all-topics", "discard", "dry-run", "source", "source-config"],
+    ),
+    form("mirror", "delete", "mirror", &["--delete", "--mirror", "{}"]).for_name("NAME").about(
+        "Deletes a mirror whose topics are stopped. The topics stay.",
+        &[],
+    ),
     form("broker", "list", "broker", &["--list"]).about("Lists the brokers with their states and loads.", &["json"]),
     form("broker", "add", "broker", &["--add", "--file", "{}"]).for_name("[FILE]").about(
         "Starts a new broker on this machine, and waits until it has its share of the replicas.",

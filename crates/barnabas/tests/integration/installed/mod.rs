@@ -5,6 +5,7 @@ mod commands;
 mod connect;
 mod console;
 mod http;
+mod mirrors;
 mod mistakes;
 mod outage;
 mod queues;

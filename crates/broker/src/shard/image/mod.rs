@@ -45,6 +45,7 @@ impl Shard {
         let first = self.cluster.offset() < 0;
         let old = self.cluster.replace(image, offset);
         self.image.topic_configs = None;
+        self.producer_ids.on_image(&self.cluster.image);
         self.update_peer_addresses(turn);
         self.transactions.on_image(turn, &self.cluster);
         self.coordinators.on_image(&self.cluster, &old);
@@ -122,6 +123,11 @@ impl Shard {
                     let slots: Vec<Slot> = self.partitions.of_topic(topic_id).map(|(_, slot)| slot).collect();
                     self.reconfigure(turn, slots);
                 }
+                ConfigResource::BROKER if resource.is_mirrors() => {
+                    for slot in self.partitions.all_slots() {
+                        self.update_mirror_phase(slot);
+                    }
+                }
                 ConfigResource::BROKER if !resource.is_balancer_state() => {
                     self.reconfigure(turn, self.partitions.all_slots());
                 }
@@ -180,6 +186,7 @@ impl Shard {
         if assigned == LeadershipChange::NewLeader && is_planted(Planted::TruncatedToHighWatermark) {
             self.truncate_to_high_watermark(turn, slot);
         }
+        self.update_mirror_phase(slot);
         self.assign_remote(turn, slot, begins);
         self.follow(slot);
         self.report_log(id, &state);

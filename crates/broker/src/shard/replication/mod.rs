@@ -4,6 +4,7 @@
 pub(crate) mod balancer_copies;
 mod follow;
 pub(crate) mod in_sync;
+mod mirror;
 mod reset_follower_log;
 pub(crate) mod throttles;
 mod truncate_follower_log;

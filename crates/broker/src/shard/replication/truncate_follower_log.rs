@@ -20,12 +20,15 @@ pub(super) enum Reason {
     Diverged,
     /// The records follow a gap that a crash may have made (decision 0011).
     Uncertain,
+    /// An operator has confirmed that a mirrored partition gives up what its source lacks.
+    Discarded,
 }
 
 impl Reason {
     fn text(self) -> &'static str {
         match self {
             Reason::Diverged => "where it diverges from the leader's log",
+            Reason::Discarded => "because the source of its mirror lacks these records",
             Reason::Uncertain => {
                 "because a crash may have lost records there; they are fetched from the leader"
             }
@@ -131,7 +134,7 @@ impl Shard {
             Reason::Diverged if !partition.is_in_sync(self.node.node_id) => {
                 ". The removed records may have been acknowledged".to_owned()
             }
-            Reason::Diverged | Reason::Uncertain => String::new(),
+            Reason::Diverged | Reason::Uncertain | Reason::Discarded => String::new(),
         };
         let text = format!(
             "{}: the log is truncated from {old_end} to {end}, {}{}{loss}{}",

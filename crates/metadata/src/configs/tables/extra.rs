@@ -143,6 +143,9 @@ pub(crate) static ROWS: &[Definition] = &[
     long("barnabas.backup.memory.max.bytes", NULL)
         .at_least(16 << 20)
         .doc("Memory at which the process that makes backups is restarted. The default is half of the machine's memory."),
+    long("barnabas.mirror.memory.max.bytes", NULL)
+        .at_least(16 << 20)
+        .doc("Memory at which the process of the mirrors is restarted. The default is half of the machine's memory."),
     string("barnabas.alerts.file", Text(""))
         .doc("File with the rules and the receivers of alerts; empty disables them."),
     string("barnabas.audit.file", Text(""))

@@ -1,0 +1,94 @@
+//! The formats, and the rule of alignment.
+
+use testkit::fuzzing::{each_seed, mutate};
+use types::Uuid;
+
+use crate::command::Command;
+use crate::state::{Key, Phase, TopicEntry, Transition};
+use crate::*;
+
+fn at(end_offset: i64, epoch: i32) -> Position {
+    Position { end_offset, epoch }
+}
+
+#[test]
+fn a_copy_continues_only_while_it_is_a_prefix() {
+    use Alignment::*;
+    for (copy, offsets, epoch_end, expected) in [
+        (at(0, -1), 0..9, None, From(0)),
+        (at(0, -1), 500..900, None, From(500)),
+        (at(100, 3), 0..200, Some(at(100, 3)), From(100)),
+        (at(100, 3), 0..90, Some(at(120, 3)), From(100)),
+        (at(100, 3), 150..200, Some(at(150, 3)), From(150)),
+        (at(100, 3), 0..200, Some(at(99, 3)), Diverged),
+        (at(100, 3), 0..200, Some(at(150, 2)), Diverged),
+        (at(100, 3), 0..200, Some(at(-1, -1)), Diverged),
+        (at(100, -1), 0..200, None, From(100)),
+        (at(100, -1), 0..50, None, Diverged),
+    ] {
+        let source = SourceLog { offsets, epoch_end };
+        assert_eq!(align(copy, &source), expected, "{copy:?} {source:?}");
+    }
+}
+
+#[test]
+fn no_topic_takes_producers_without_stopping_first() {
+    for from in Phase::ALL.map(Some).into_iter().chain([None]) {
+        assert_eq!(Phase::Stopped.may_follow(from), from == Some(Phase::Stopping), "{from:?}");
+    }
+    assert!(!Phase::Mirroring.may_follow(Some(Phase::Stopping)));
+    assert!(!Phase::Mirroring.may_follow(None));
+}
+
+#[test]
+fn producer_ids_depend_on_the_cluster_and_fit_a_double() {
+    let [one, other] = ["MkU3OEVBNTcwNTJENDM2Qg", "MkU3OEVBNTcwNTJENDM2Qw"].map(first_producer_id);
+    assert!(one.abs_diff(other) > 1 << 24);
+    assert!([one, other].iter().all(|id| (PRODUCER_IDS_MIN..1 << 53).contains(id)));
+}
+
+#[test]
+fn fuzz_commands_and_state() {
+    each_seed(500, |random| {
+        let position = at(random.below(1 << 40) as i64, random.below(100) as i32 - 1);
+        let offset = random.below(1 << 40) as i64;
+        for (command, batches) in [
+            (Command::Describe, &b""[..]),
+            (Command::Append { at: position, log_start_offset: offset }, b"batches"),
+            (Command::Truncate { at: position, offset }, b""),
+            (Command::Finish, b""),
+        ] {
+            let bytes = command.encode(batches);
+            assert_eq!(Command::decode(&bytes), Some((command, batches)));
+            if let Some((decoded, batches)) = Command::decode(&mutate(&bytes, random)) {
+                assert_eq!(Command::decode(&decoded.encode(batches)), Some((decoded, batches)));
+            }
+        }
+        let topic = random.uuid();
+        let to = TopicEntry {
+            phase: Phase::ALL[random.below(5) as usize],
+            mirror: "old-site".to_owned(),
+            source_id: if random.one_in(4) { Uuid::ZERO } else { topic },
+            uncopied: random.one_in(2).then_some(offset),
+        };
+        let transition = Transition { from: Phase::ALL.get(random.below(6) as usize).copied(), to };
+        let text = transition.to_string();
+        assert_eq!(Transition::parse(&text), Some(transition));
+        if let Some(parsed) = Transition::parse(&String::from_utf8_lossy(&mutate(text.as_bytes(), random))) {
+            assert_eq!(Transition::parse(&parsed.to_string()), Some(parsed));
+        }
+        for key in [
+            Key::Setting { mirror: "a", key: "sasl.jaas.config" },
+            Key::Topic(topic),
+            Key::Acl { mirror: "a", acl: "[2,\"a.b\"]" },
+            Key::Epoch { topic, partition: 7 },
+            Key::Diverged { topic, partition: 7 },
+        ] {
+            let text = key.to_string();
+            assert_eq!(Key::parse(&text), Some(key));
+            if let Some(parsed) = Key::parse(&String::from_utf8_lossy(&mutate(text.as_bytes(), random))) {
+                assert_eq!(Key::parse(&parsed.to_string()), Some(parsed));
+            }
+        }
+    });
+}

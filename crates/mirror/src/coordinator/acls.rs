@@ -1,0 +1,92 @@
+//! Copies the ACLs of topics, groups and transactional ids. The mirror notes each one before it creates it, and deletes
+//! only those that it has noted.
+
+use std::collections::BTreeSet;
+
+use client::{
+    Acl, AclFilter, AclOperation, AclPermission, Admin, ErrorCode, PatternType, ResourcePattern, ResourceType,
+};
+use mirror_rules::state::Key;
+
+use crate::service::Mirror;
+use crate::{Error, Result, Settings};
+
+/// Each is a record of the metadata log, and a request's records are one batch.
+const ACLS_PER_REQUEST_MAX: usize = 1000;
+
+pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
+    if !mirror.settings.discovers || mirror.settings.acls.is_empty() {
+        return Ok(Vec::new());
+    }
+    let own = &mirror.destination.admin;
+    // The preflight check names a cluster without an authorizer.
+    let Some(present) = read(own).await? else { return Ok(Vec::new()) };
+    let Some(mut wanted) = read(&mirror.source()?.admin).await.map_err(Error::Source)? else {
+        return Ok(Vec::new());
+    };
+    // The ACLs of another cluster at the source's address must not replace the copied ones.
+    mirror.source()?.topics(Some(&[])).await?;
+    wanted.retain(|acl| is_copied(acl, &mirror.settings));
+    let note = async |acls: &[Acl], value: Option<String>| {
+        let texts: Vec<String> = acls.iter().map(encode).collect();
+        let changes = texts.iter().map(|acl| (Key::Acl { mirror: &mirror.name, acl }, value.clone()));
+        mirror.destination.change(changes.collect()).await
+    };
+    let mut new: Vec<Acl> = wanted.difference(&present).cloned().collect();
+    // In between, a client must not get a permission that a later ACL denies.
+    new.sort_by_key(|acl| acl.permission != AclPermission::Deny);
+    for acls in new.chunks(ACLS_PER_REQUEST_MAX) {
+        note(acls, Some(String::new())).await?;
+        own.create_acls(acls).await?;
+    }
+    let plan = mirror.plan();
+    let noted = plan.state().entries().filter_map(|(key, _)| match key {
+        Key::Acl { mirror: owner, acl } if owner == mirror.name => decode(acl),
+        _ => None,
+    });
+    let mut gone: Vec<Acl> = noted.filter(|acl| !wanted.contains(acl)).collect();
+    gone.sort_by_key(|acl| acl.permission == AclPermission::Deny);
+    for acls in gone.chunks(ACLS_PER_REQUEST_MAX) {
+        own.delete_acls(&Vec::from_iter(acls.iter().cloned().map(AclFilter::from))).await?;
+        note(acls, None).await?;
+    }
+    Ok(Vec::new())
+}
+
+/// `None` if the cluster has no authorizer.
+pub async fn read(admin: &Admin) -> std::result::Result<Option<BTreeSet<Acl>>, client::Error> {
+    match admin.acls(&AclFilter::default()).await {
+        Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => Ok(None),
+        outcome => Ok(Some(outcome?.into_iter().collect())),
+    }
+}
+
+/// The source's administrators do not become this cluster's.
+pub fn is_copied(acl: &Acl, settings: &Settings) -> bool {
+    matches!(
+        acl.resource.resource_type,
+        ResourceType::Topic | ResourceType::Group | ResourceType::TransactionalId
+    ) && settings.acls.matches(&acl.resource.name)
+}
+
+fn encode(acl: &Acl) -> String {
+    let ResourcePattern { resource_type, name, pattern_type } = &acl.resource;
+    let codes = [*resource_type as i8, *pattern_type as i8, acl.operation as i8, acl.permission as i8];
+    serde_json::json!([codes, name, acl.principal, acl.host]).to_string()
+}
+
+fn decode(text: &str) -> Option<Acl> {
+    let ([resource_type, pattern_type, operation, permission], name, principal, host) =
+        serde_json::from_str(text).ok()?;
+    Some(Acl {
+        resource: ResourcePattern {
+            resource_type: ResourceType::from_code(resource_type),
+            name,
+            pattern_type: PatternType::from_code(pattern_type),
+        },
+        principal,
+        host,
+        operation: AclOperation::from_code(operation),
+        permission: AclPermission::from_code(permission),
+    })
+}

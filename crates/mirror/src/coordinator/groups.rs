@@ -1,0 +1,150 @@
+//! Copies the offsets of consumer groups and the start offsets of share groups.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use client::{Admin, Committed, ErrorCode, GroupFilter, TopicPartition};
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use crate::requests::{self, Bound};
+use crate::{Destination, Error, MirroredTopic, Result, Settings, Source};
+
+const REQUESTS_IN_FLIGHT: usize = 16;
+const RETRY_TIME: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Group {
+    pub is_share: bool,
+    pub is_empty: bool,
+    pub offsets: BTreeMap<TopicPartition, Committed>,
+}
+
+/// By name. Each has offsets.
+pub type Groups = BTreeMap<String, Group>;
+
+pub struct Failure {
+    /// Consumers that try the copy under the name of a source's group keep their own offsets.
+    pub has_members: bool,
+    pub text: String,
+}
+
+/// The source's groups with their offsets in these topics.
+pub async fn read(source: &Source, settings: &Settings, topics: &[MirroredTopic]) -> Result<Groups> {
+    if topics.is_empty() {
+        return Ok(Groups::new());
+    }
+    let mut groups = read_all(source, settings).await?;
+    retain_topics(&mut groups, topics);
+    Ok(groups)
+}
+
+pub async fn read_all(source: &Source, settings: &Settings) -> Result<Groups> {
+    if settings.groups.is_empty() {
+        return Ok(Groups::new());
+    }
+    let listed = source.admin.list_groups(&GroupFilter::default()).await.map_err(Error::Source)?;
+    let wanted = listed.into_iter().filter(|group| settings.groups.matches(&group.group_id));
+    let read = wanted.map(async |group| {
+        let is_share = group.group_type.eq_ignore_ascii_case("share");
+        let offsets = offsets_of(&source.admin, &group.group_id, is_share).await.map_err(Error::Source)?;
+        Ok((
+            group.group_id,
+            Group { is_share, is_empty: group.group_state.eq_ignore_ascii_case("empty"), offsets },
+        ))
+    });
+    stream::iter(read).buffer_unordered(REQUESTS_IN_FLIGHT).try_collect().await
+}
+
+pub fn retain_topics(groups: &mut Groups, topics: &[MirroredTopic]) {
+    let counts: BTreeMap<&str, i32> =
+        topics.iter().map(|topic| (&*topic.name, topic.partition_count)).collect();
+    let is_mirrored =
+        |name: &TopicPartition| counts.get(&*name.topic).is_some_and(|count| name.partition < *count);
+    groups.retain(|_, group| {
+        group.offsets.retain(|name, _| is_mirrored(name));
+        !group.offsets.is_empty()
+    });
+}
+
+/// Commits the offsets that differ. None is beyond the end of its copy, or the group would skip the records that
+/// producers write there after a failover.
+pub async fn write(destination: &Destination, groups: &Groups) -> Result<Vec<Failure>> {
+    let own = &destination.admin;
+    let partitions: BTreeSet<&TopicPartition> =
+        groups.values().flat_map(|group| group.offsets.keys()).collect();
+    let ends = requests::offsets_at_leaders(
+        &own.cluster,
+        partitions.into_iter().cloned(),
+        Bound::HighWatermark,
+        RETRY_TIME,
+    )
+    .await;
+    let write = groups.iter().map(async |(name, group)| {
+        let error = write_group(own, name, group, &ends).await.err()?;
+        let has_members = matches!(error.code(), Some(ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup));
+        let cause = if has_members { "it has members in this cluster".to_owned() } else { error.to_string() };
+        Some(Failure {
+            has_members,
+            text: format!("the offsets of the group {name} are not copied: {cause}"),
+        })
+    });
+    let failures: Vec<_> = stream::iter(write).buffered(REQUESTS_IN_FLIGHT).collect().await;
+    Ok(failures.into_iter().flatten().collect())
+}
+
+async fn write_group(
+    own: &Admin,
+    name: &str,
+    group: &Group,
+    ends: &requests::Results<i64>,
+) -> std::result::Result<(), client::Error> {
+    let current = offsets_of(own, name, group.is_share).await?;
+    let mut changed = BTreeMap::new();
+    let mut outcome = Ok(());
+    for (partition, committed) in &group.offsets {
+        match &ends[partition] {
+            Ok(end) => {
+                let wanted = Committed { offset: committed.offset.min(*end), ..committed.clone() };
+                if current.get(partition) != Some(&wanted) {
+                    changed.insert(partition.clone(), wanted);
+                }
+            }
+            Err(error) => outcome = Err(error.clone()),
+        }
+    }
+    if changed.is_empty() {
+        return outcome;
+    }
+    if group.is_share {
+        let starts =
+            changed.into_iter().map(|(partition, committed)| (partition, committed.offset)).collect();
+        requests::all(own.alter_share_group_offsets(name, &starts).await?)?;
+    } else {
+        own.alter_group_offsets(name, &changed).await?;
+    }
+    outcome
+}
+
+/// The leader epochs are left out, since they do not fit an offset that is lowered.
+async fn offsets_of(
+    admin: &Admin,
+    group: &str,
+    is_share: bool,
+) -> std::result::Result<BTreeMap<TopicPartition, Committed>, client::Error> {
+    let plain = |offset, metadata| Committed { offset, leader_epoch: None, metadata };
+    let found = match is_share {
+        true => admin.share_group_offsets(group).await.map(|found| {
+            let starts = found
+                .into_iter()
+                .filter_map(|(name, one)| Some((name, plain(one.start_offset?, String::new()))));
+            starts.collect()
+        }),
+        false => admin.group_offsets(group).await.map(|found| {
+            found.into_iter().map(|(name, one)| (name, plain(one.offset, one.metadata))).collect()
+        }),
+    };
+    match found {
+        Err(error) if error.code() == Some(ErrorCode::GroupIdNotFound) => Ok(BTreeMap::new()),
+        found => found,
+    }
+}

@@ -1,0 +1,81 @@
+//! Finds out where the copy of a partition ends, and whether the source continues from there.
+
+use std::collections::BTreeMap;
+
+use client::TopicPartition;
+use mirror_rules::command::Command;
+use mirror_rules::{Alignment, SourceLog, align};
+
+use super::fetcher::Fetcher;
+use super::track::{Cursor, Track};
+use crate::requests::{self, Asked, Bound, Written};
+use crate::{Error, Result};
+
+impl Fetcher {
+    /// Gives a cursor to each partition of this fetcher that lacks one.
+    pub(super) async fn align(&self) {
+        let asked: Asked<u64> = self.select(|track| track.cursor.is_none().then_some(track.generation));
+        if asked.is_empty() {
+            return;
+        }
+        let mut found = self.compare(&asked).await;
+        for (name, (_, generation)) in &asked {
+            let found = match &mut found {
+                Ok(found) => found.remove(name).expect("each partition has a result"),
+                Err(error) => Err(error.clone()),
+            };
+            self.copier.update(name, *generation, |track| self.start_cursor(name, track, found?));
+        }
+    }
+
+    async fn compare(
+        &self,
+        asked: &Asked<u64>,
+    ) -> Result<BTreeMap<TopicPartition, Result<(Written, SourceLog)>>> {
+        let source = self.source_connection().await?;
+        let describe = bytes::Bytes::from(Command::Describe.encode(&[]));
+        let commands = asked.keys().map(|name| (name.clone(), (-1, describe.clone()))).collect();
+        let copies = requests::run_commands(&self.own_connection().await?, &commands).await;
+        let mut epochs = Asked::new();
+        for (name, copy) in &copies {
+            if let Ok(copy) = copy
+                && copy.position.epoch >= 0
+            {
+                epochs.insert(name.clone(), (asked[name].0, copy.position.epoch));
+            }
+        }
+        let (starts, ends, mut epoch_ends) = tokio::join!(
+            requests::offsets(&source, asked, Bound::Start),
+            requests::offsets(&source, asked, Bound::HighWatermark),
+            requests::epoch_ends(&source, &epochs)
+        );
+        let mut found = BTreeMap::new();
+        for (name, copy) in copies {
+            let mut source_log = || -> std::result::Result<SourceLog, client::Error> {
+                let offsets = starts[&name].clone()?..ends[&name].clone()?;
+                Ok(SourceLog { offsets, epoch_end: epoch_ends.remove(&name).transpose()? })
+            };
+            let both =
+                copy.map_err(Error::from).and_then(|copy| Ok((copy, source_log().map_err(Error::Source)?)));
+            found.insert(name, both);
+        }
+        Ok(found)
+    }
+
+    fn start_cursor(
+        &self,
+        name: &TopicPartition,
+        track: &mut Track,
+        (copy, source): (Written, SourceLog),
+    ) -> Result<()> {
+        let position = copy.position;
+        track.on_committed(copy.high_watermark.max(source.offsets.start));
+        track.on_source_end(source.offsets.end);
+        let Alignment::From(fetch_offset) = align(position, &source) else {
+            track.has_diverged = true;
+            return Err(self.copier.divergence(name));
+        };
+        track.cursor = Some(Cursor { position, fetch_offset });
+        Ok(())
+    }
+}

@@ -1,0 +1,280 @@
+//! Fetches from one broker of the source, and appends the batches here. The next fetch runs while the last one is
+//! appended, and no more than that is in memory.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use client::{Cluster, Connection, NodeId, TopicPartition, Uuid};
+use mirror_rules::Position;
+use mirror_rules::command::Command;
+use protocol::ApiKey;
+use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
+use protocol::messages::fetch_response::PartitionData;
+use protocol::messages::{FetchRequest, FetchResponse};
+use records::{BatchBuilder, BatchError, BatchOptions, Batches};
+use tokio::time::{Instant, sleep, sleep_until};
+use types::{LeaderEpoch, Offset};
+
+use super::Copier;
+use super::track::{Cursor, Track};
+use crate::error::refuse;
+use crate::requests::{self, Asked};
+use crate::{Error, Result, Source};
+
+const WAIT_MS: i32 = 500;
+const RESPONSE_BYTES_MAX: u64 = 16 << 20;
+/// From this version on, a fetch names topics by id, so it cannot get the records of a new topic with the same name.
+const VERSION_WITH_IDS: i16 = 13;
+const IDLE_INTERVAL: Duration = Duration::from_millis(20);
+
+pub struct Fetcher {
+    pub(super) copier: Rc<Copier>,
+    broker: NodeId,
+    /// Both with connections of their own, on which no other request waits behind a fetch or an append.
+    source: Cluster,
+    own: Cluster,
+}
+
+#[derive(Clone, Copy)]
+struct Wanted {
+    generation: u64,
+    source_id: Uuid,
+    fetch_offset: i64,
+}
+
+/// A command, and what it should lead to.
+struct Append {
+    generation: u64,
+    command: Bytes,
+    expected: Position,
+    log_start_offset: i64,
+    skipped: std::ops::Range<i64>,
+}
+
+impl Fetcher {
+    pub fn new(copier: Rc<Copier>, source: &Source, broker: NodeId) -> Fetcher {
+        let source = source.cluster().with_own_connections();
+        let own = copier.mirror.destination.admin.cluster.with_own_connections();
+        Fetcher { copier, broker, source, own }
+    }
+
+    /// Returns when the broker leads none of the partitions.
+    pub async fn run(self) -> NodeId {
+        let mut appends = BTreeMap::new();
+        let mut round = 0;
+        while self.copier.tracks.borrow().values().any(|track| self.is_own(track)) {
+            self.align().await;
+            let wanted = self.select(|track| {
+                let fetch_offset = track.cursor?.fetch_offset;
+                Some(Wanted {
+                    generation: track.generation,
+                    source_id: track.topic.entry.source_id,
+                    fetch_offset,
+                })
+            });
+            if wanted.is_empty() {
+                appends.clear();
+                sleep(IDLE_INTERVAL).await;
+                continue;
+            }
+            round += 1;
+            let (fetched, ()) =
+                tokio::join!(self.fetch(&wanted, round), self.append(std::mem::take(&mut appends)));
+            appends = self.take(&wanted, fetched);
+        }
+        self.broker
+    }
+
+    fn is_own(&self, track: &Track) -> bool {
+        track.leader.is_some_and(|leader| leader.node == self.broker)
+    }
+
+    pub(super) fn select<T>(&self, value: impl Fn(&Track) -> Option<T>) -> Asked<T> {
+        let tracks = self.copier.tracks.borrow();
+        let ready = tracks.iter().filter(|(_, track)| self.is_own(track) && track.has_epoch());
+        ready.filter_map(|(name, track)| Some((name.clone(), (track.leader?.epoch, value(track)?)))).collect()
+    }
+
+    pub(super) async fn source_connection(&self) -> Result<Connection> {
+        self.source.node(self.broker).await.map_err(Error::Source)
+    }
+
+    pub(super) async fn own_connection(&self) -> Result<Connection> {
+        Ok(self.own.node(NodeId(self.copier.mirror.plan().node)).await?)
+    }
+
+    async fn fetch(&self, wanted: &Asked<Wanted>, round: usize) -> Result<FetchResponse> {
+        let settings = &self.copier.mirror.settings;
+        let mut rows: Vec<_> = wanted.iter().collect();
+        // A full response has only the first partitions, so they take turns.
+        rows.rotate_left(round.wrapping_mul(7919) % wanted.len());
+        let partition = |(name, (epoch, wanted)): &(&TopicPartition, &(i32, Wanted))| FetchPartition {
+            partition: name.partition,
+            current_leader_epoch: *epoch,
+            fetch_offset: wanted.fetch_offset,
+            partition_max_bytes: settings.fetch_bytes_max,
+            ..Default::default()
+        };
+        let topics = rows.chunk_by(|left, right| left.0.topic == right.0.topic).map(|rows| FetchTopic {
+            topic: (*rows[0].0.topic).into(),
+            topic_id: rows[0].1.1.source_id,
+            partitions: rows.iter().map(partition).collect(),
+        });
+        let bytes_max = RESPONSE_BYTES_MAX.max(settings.fetch_bytes_max as u64);
+        let request = FetchRequest {
+            max_wait_ms: WAIT_MS,
+            min_bytes: 1,
+            max_bytes: settings.bytes_per_second_max.map_or(bytes_max, |rate| bytes_max.min(rate / 4)) as i32,
+            topics: topics.collect(),
+            ..Default::default()
+        };
+        sleep_until(self.copier.throttled_until.get()).await;
+        let connection = self.source_connection().await?;
+        let has_ids = wanted.values().all(|(_, wanted)| !wanted.source_id.is_zero());
+        let version = connection.version(ApiKey::Fetch).map_err(Error::Source)?;
+        let version = if has_ids { version } else { version.min(VERSION_WITH_IDS - 1) };
+        let response = connection.call_version(&request, version).await.map_err(Error::Source)?;
+        client::Error::check(response.error_code, None).map_err(Error::Source)?;
+        Ok(response)
+    }
+
+    /// Moves the cursors past the fetched batches, and returns the commands that append them.
+    fn take(
+        &self,
+        wanted: &Asked<Wanted>,
+        fetched: Result<FetchResponse>,
+    ) -> BTreeMap<TopicPartition, Append> {
+        let mut appends = BTreeMap::new();
+        let response = match fetched {
+            Ok(response) => response,
+            Err(error) => {
+                for (name, (_, wanted)) in wanted {
+                    self.copier.update(name, wanted.generation, |_| Err(error.clone()));
+                }
+                return appends;
+            }
+        };
+        let names: BTreeMap<Uuid, _> =
+            wanted.iter().map(|(name, (_, wanted))| (wanted.source_id, &name.topic)).collect();
+        for topic in response.responses {
+            let by_id = names.get(&topic.topic_id).filter(|_| topic.topic.is_empty());
+            let topic_name = by_id.map_or_else(|| topic.topic.as_str().into(), |name| (*name).clone());
+            for data in topic.partitions {
+                let name = TopicPartition { topic: topic_name.clone(), partition: data.partition_index };
+                let Some((_, wanted)) = wanted.get(&name) else { continue };
+                self.copier.update(&name, wanted.generation, |track| {
+                    appends.extend(advance(track, &data)?.map(|append| (name.clone(), append)));
+                    Ok(())
+                });
+            }
+        }
+        self.throttle(appends.values().map(|append| append.command.len()).sum());
+        appends
+    }
+
+    fn throttle(&self, bytes: usize) {
+        let Some(rate) = self.copier.mirror.settings.bytes_per_second_max else { return };
+        let until = &self.copier.throttled_until;
+        until.set(until.get().max(Instant::now()) + Duration::from_secs_f64(bytes as f64 / rate as f64));
+    }
+
+    async fn append(&self, appends: BTreeMap<TopicPartition, Append>) {
+        if appends.is_empty() {
+            return;
+        }
+        let asked =
+            appends.iter().map(|(name, append)| (name.clone(), (-1, append.command.clone()))).collect();
+        let results = match self.own_connection().await {
+            Ok(connection) => requests::run_commands(&connection, &asked).await,
+            Err(error) => requests::complete(&asked, Err(client::Error::Disconnected(error.to_string()))),
+        };
+        for (name, result) in results {
+            let append = &appends[&name];
+            self.copier.update(&name, append.generation, |track| {
+                let written = result?;
+                if written.position != append.expected {
+                    // Another process has written, or the broker has not learned of its new epoch yet.
+                    track.restart();
+                    return Ok(());
+                }
+                track.log_start_offset = append.log_start_offset.min(written.high_watermark);
+                track.on_committed(written.position.end_offset);
+                track.on_success();
+                let skipped = &append.skipped;
+                if !skipped.is_empty() {
+                    track.skipped_records += skipped.end - skipped.start;
+                    let mirror = &self.copier.mirror.name;
+                    tracing::warn!(
+                        "mirror {mirror}: the source deleted the offsets {} to {} of {name} before they were copied",
+                        skipped.start,
+                        skipped.end - 1
+                    );
+                }
+                Ok(())
+            });
+        }
+    }
+}
+
+/// Returns `None` if there is nothing to write.
+fn advance(track: &mut Track, data: &PartitionData) -> Result<Option<Append>> {
+    client::Error::check(data.error_code, None).map_err(Error::Source)?;
+    let Some(Cursor { position, fetch_offset }) = track.cursor else { return Ok(None) };
+    track.on_source_end(data.high_watermark);
+    let mut bytes = data.records.bytes().unwrap_or_default();
+    if fetch_offset > position.end_offset && fetch_offset == data.high_watermark {
+        bytes = empty_batch_before(fetch_offset, position.epoch);
+    }
+    let (size, last) = whole_batches(&bytes)?;
+    // The log start may be a later one that the source reached during the fetch.
+    let log_start_offset = data.log_start_offset.min(fetch_offset);
+    if last.is_none() && (log_start_offset <= track.log_start_offset || fetch_offset > position.end_offset) {
+        track.on_success();
+        return Ok(None);
+    }
+    let expected = last.unwrap_or(position);
+    track.source_epoch = track.source_epoch.max(expected.epoch);
+    if !track.has_epoch() {
+        track.restart();
+        return Ok(None);
+    }
+    // A batch without an epoch leaves that of the log as it is.
+    let expected = Position { epoch: expected.epoch.max(position.epoch), ..expected };
+    track.cursor = Some(Cursor { position: expected, fetch_offset: expected.end_offset });
+    let command = Command::Append { at: position, log_start_offset }.encode(&bytes[..size]).into();
+    let skipped = if position.end_offset > 0 { position.end_offset..fetch_offset } else { 0..0 };
+    Ok(Some(Append { generation: track.generation, command, expected, log_start_offset, skipped }))
+}
+
+/// The size of the complete batches, and the position after them.
+fn whole_batches(bytes: &[u8]) -> Result<(usize, Option<Position>)> {
+    let mut size = 0;
+    let mut last = None;
+    for batch in Batches::new(bytes) {
+        match batch {
+            Ok(batch) => {
+                size += batch.size();
+                last = Some(Position { end_offset: batch.next_offset().0, epoch: batch.leader_epoch().0 });
+            }
+            // The next fetch begins with it.
+            Err(_) if last.is_some() => break,
+            Err(BatchError::OldMagic(_)) => refuse!(
+                "the source has records in a format from before Kafka 0.11. Wait until they expire or delete them there, \
+                 or copy the topic with MirrorMaker 2"
+            ),
+            Err(error) => refuse!("the source has sent a damaged batch: {error}"),
+        }
+    }
+    Ok((size, last))
+}
+
+/// A source that has deleted all its records still has an end offset. This batch takes the copy there.
+fn empty_batch_before(end_offset: i64, epoch: i32) -> Bytes {
+    let base_offset = Offset(end_offset - 1);
+    let options =
+        BatchOptions { base_offset, leader_epoch: LeaderEpoch(epoch.max(0)), ..BatchOptions::default() };
+    let mut batch = BatchBuilder::new(options);
+    batch.set_last_offset(base_offset).and_then(|()| batch.build()).expect("an empty batch is valid")
+}

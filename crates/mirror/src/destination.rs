@@ -1,0 +1,185 @@
+//! Reads and changes the state of a cluster's mirrors.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use client::{Admin, Connection, NodeId, Properties, TopicPartition, Uuid};
+use futures_util::future::join_all;
+use mirror_rules::state::{Key, Phase, RESOURCE, STATUS_KEY, State, TopicEntry, Transition};
+use protocol::messages::describe_configs_request::DescribeConfigsResource;
+use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
+use protocol::messages::{DescribeConfigsRequest, IncrementalAlterConfigsRequest};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::ReportLine;
+use crate::error::{Result, refuse};
+
+const BROKER: i8 = 4;
+const SET: i8 = 0;
+const DELETE: i8 = 1;
+/// How long a broker may take to respond, or to learn of a change.
+const BROKER_TIMEOUT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MirroredTopic {
+    pub name: Arc<str>,
+    pub id: Uuid,
+    pub entry: TopicEntry,
+    pub partition_count: i32,
+}
+
+impl MirroredTopic {
+    pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
+        (0..self.partition_count).map(|partition| TopicPartition { topic: Arc::clone(&self.name), partition })
+    }
+}
+
+/// The mirrors of a cluster, as a client sees them.
+#[derive(Clone, Debug, Default)]
+pub struct Mirrors {
+    /// The settings that are no secret, by mirror.
+    pub settings: BTreeMap<String, Properties>,
+    /// The names of the other settings.
+    pub hidden: BTreeMap<String, BTreeSet<String>>,
+    /// In the order of their names.
+    pub topics: Vec<MirroredTopic>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Destination {
+    pub admin: Admin,
+}
+
+impl Destination {
+    pub async fn mirrors(&self) -> Result<Mirrors> {
+        let (state, hidden_keys) = read_state(&self.admin.cluster.any().await?).await?;
+        let state = State(&state);
+        let settings = state.mirrors().into_iter().map(|(name, settings)| (name.to_owned(), settings));
+        let mut mirrors = Mirrors { settings: settings.collect(), ..Mirrors::default() };
+        for key in &hidden_keys {
+            if let Some(Key::Setting { mirror, key }) = Key::parse(key) {
+                mirrors.hidden.entry(mirror.to_owned()).or_default().insert(key.to_owned());
+            }
+        }
+        for topic in self.admin.metadata(None).await?.topics {
+            if let (Some(name), Some(entry)) = (&topic.name, state.topic(topic.topic_id)) {
+                let partition_count = topic.partitions.len() as i32;
+                mirrors.topics.push(MirroredTopic {
+                    name: name.as_str().into(),
+                    id: topic.topic_id,
+                    entry,
+                    partition_count,
+                });
+            }
+        }
+        mirrors.topics.sort_by(|left, right| left.name.cmp(&right.name));
+        Ok(mirrors)
+    }
+
+    /// Applies all changes or none. A value of `None` deletes its key.
+    pub async fn change(&self, changes: Vec<(Key<'_>, Option<String>)>) -> Result<()> {
+        if changes.is_empty() {
+            return Ok(());
+        }
+        let config = |(key, value): (Key<'_>, Option<String>)| AlterableConfig {
+            name: key.to_string().into(),
+            config_operation: if value.is_some() { SET } else { DELETE },
+            value: value.map(Into::into),
+        };
+        let configs = changes.into_iter().map(config).collect();
+        let resources =
+            vec![AlterConfigsResource { resource_type: BROKER, resource_name: RESOURCE.into(), configs }];
+        let request = IncrementalAlterConfigsRequest { resources, validate_only: false };
+        for result in self.admin.call(&request).await?.responses {
+            client::Error::check(result.error_code, result.error_message.as_ref())?;
+        }
+        Ok(())
+    }
+
+    pub async fn change_phases(&self, transitions: &[(Uuid, Transition)]) -> Result<()> {
+        self.change(transitions.iter().map(|(id, to)| (Key::Topic(*id), Some(to.to_string()))).collect())
+            .await
+    }
+
+    /// Moves the topics to a phase, and waits until the brokers know that they have left the old one.
+    pub async fn move_to(&self, topics: &[MirroredTopic], phase: Phase) -> Result<()> {
+        let moved = topics.iter().filter(|topic| topic.entry.phase != phase);
+        let transitions: Vec<_> = moved.map(|topic| (topic.id, topic.entry.to(phase))).collect();
+        self.change_phases(&transitions).await?;
+        let has_left = |state: State<'_>, id, from| state.topic(id).map(|entry| entry.phase) != from;
+        self.await_brokers(|state| transitions.iter().all(|(id, change)| has_left(state, *id, change.from)))
+            .await;
+        Ok(())
+    }
+
+    /// Waits a few seconds at most, so that the next command sees a change at any broker that is well.
+    pub async fn await_brokers(&self, has_change: impl Fn(State<'_>) -> bool) {
+        let deadline = Instant::now() + BROKER_TIMEOUT;
+        let wait = async |broker| -> Result<()> {
+            let connection = self.admin.cluster.node(NodeId(broker)).await?;
+            while !has_change(State(&read_state(&connection).await?.0)) {
+                sleep(POLL_INTERVAL).await;
+            }
+            Ok(())
+        };
+        let brokers = self.admin.brokers().await.unwrap_or_default();
+        join_all(brokers.into_iter().map(|broker| tokio::time::timeout_at(deadline, wait(broker)))).await;
+    }
+
+    /// The lines of all brokers that respond.
+    pub async fn reports(&self) -> Result<Vec<ReportLine>> {
+        let ask = async |broker: i32| {
+            let connection = self.admin.cluster.node(NodeId(broker)).await.ok()?;
+            describe(&connection, &broker.to_string(), Some(STATUS_KEY)).await.ok()
+        };
+        let brokers = self.admin.brokers().await?;
+        let responses =
+            join_all(brokers.into_iter().map(|broker| timeout(BROKER_TIMEOUT, ask(broker)))).await;
+        let configs = responses.into_iter().flatten().flatten().flatten();
+        Ok(configs.filter_map(|config| serde_json::from_str(config.value.as_deref()?).ok()).collect())
+    }
+}
+
+/// The readable configs, and the names of the others.
+pub(crate) async fn read_state(connection: &Connection) -> Result<(Properties, Vec<String>)> {
+    let configs = match describe(connection, RESOURCE, None).await {
+        Err(error) if error.code() == Some(client::ErrorCode::InvalidRequest) => {
+            refuse!(
+                "{} has no mirrors, because it runs Apache Kafka or an older release of Barnabas",
+                connection.address()
+            )
+        }
+        outcome => outcome?,
+    };
+    let mut state = Properties::new();
+    let mut hidden = Vec::new();
+    for config in configs {
+        match config.value {
+            Some(value) => drop(state.insert(config.name.to_string(), value.to_string())),
+            None => hidden.push(config.name.to_string()),
+        }
+    }
+    Ok((state, hidden))
+}
+
+async fn describe(
+    connection: &Connection,
+    broker: &str,
+    key: Option<&str>,
+) -> std::result::Result<Vec<DescribeConfigsResourceResult>, client::Error> {
+    let resource = DescribeConfigsResource {
+        resource_type: BROKER,
+        resource_name: broker.into(),
+        configuration_keys: key.map(|key| vec![key.into()]),
+    };
+    let request = DescribeConfigsRequest { resources: vec![resource], ..Default::default() };
+    let mut configs = Vec::new();
+    for result in connection.call(&request).await?.results {
+        client::Error::check(result.error_code, result.error_message.as_ref())?;
+        configs.extend(result.configs);
+    }
+    Ok(configs)
+}

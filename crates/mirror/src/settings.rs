@@ -1,0 +1,140 @@
+//! The settings of a mirror, parsed.
+
+use std::str::FromStr;
+use std::time::Duration;
+
+use client::Properties;
+use mirror_rules::keys::{self, *};
+use regex::Regex;
+
+use crate::error::{Error, Result};
+
+/// These depend on the cluster's own brokers, stores and registry.
+const LOCAL_TOPIC_PROPERTIES: &str =
+    r".*\.replication\.throttled\.replicas,unclean\.leader\.election\.enable,confluent\..*";
+
+#[derive(Clone, Debug)]
+pub struct Settings {
+    pub topics: Filter,
+    pub groups: Filter,
+    /// Selects ACLs by the name of their resource.
+    pub acls: Filter,
+    pub topic_properties: Filter,
+    pub replication_factor: Option<i16>,
+    pub refresh_interval: Duration,
+    /// For one partition.
+    pub fetch_bytes_max: i32,
+    pub bytes_per_second_max: Option<u64>,
+    pub discovers: bool,
+    pub source_cluster_id: Option<String>,
+    /// The properties of the source's client.
+    pub client: Properties,
+}
+
+#[derive(Clone, Debug)]
+pub struct Filter {
+    include: Vec<Regex>,
+    exclude: Vec<Regex>,
+}
+
+impl Filter {
+    pub fn matches(&self, name: &str) -> bool {
+        let matches = |pattern: &Regex| pattern.is_match(name);
+        self.include.iter().any(matches) && !self.exclude.iter().any(matches)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.include.is_empty()
+    }
+}
+
+impl Settings {
+    pub fn parse(given: &Properties) -> Result<Settings> {
+        let filter = |include, exclude| -> Result<Filter> {
+            Ok(Filter { include: patterns(given, include, ".*")?, exclude: patterns(given, exclude, "")? })
+        };
+        let mut client = given.clone();
+        client.retain(|key, _| !keys::OWN.contains(&key.as_str()));
+        Ok(Settings {
+            topics: filter(TOPICS_INCLUDE, TOPICS_EXCLUDE)?,
+            groups: filter(GROUPS_INCLUDE, GROUPS_EXCLUDE)?,
+            acls: filter(ACLS_INCLUDE, ACLS_EXCLUDE)?,
+            topic_properties: Filter {
+                include: patterns(&Properties::new(), TOPIC_PROPERTIES_EXCLUDE, ".*")?,
+                exclude: patterns(given, TOPIC_PROPERTIES_EXCLUDE, LOCAL_TOPIC_PROPERTIES)?,
+            },
+            replication_factor: at_least(given, REPLICATION_FACTOR, 1)?,
+            refresh_interval: Duration::from_millis(
+                at_least(given, REFRESH_INTERVAL_MS, 100_u32)?.unwrap_or(5000).into(),
+            ),
+            fetch_bytes_max: at_least(given, FETCH_MAX_BYTES, 1024)?.unwrap_or(4 << 20),
+            bytes_per_second_max: at_least(given, MAX_BYTES_PER_SECOND, 1024)?,
+            discovers: match given.get(DISCOVERY_ENABLE).map(|text| text.trim().to_lowercase()).as_deref() {
+                None | Some("true") => true,
+                Some("false") => false,
+                Some(_) => return Err(Error::Refused(format!("{DISCOVERY_ENABLE} must be true or false"))),
+            },
+            source_cluster_id: given.get(SOURCE_CLUSTER_ID).cloned(),
+            client,
+        })
+    }
+
+    /// Internal topics belong to their cluster.
+    pub fn wants_topic(&self, name: &str) -> bool {
+        !name.starts_with("__") && self.topics.matches(name)
+    }
+}
+
+fn patterns(given: &Properties, key: &str, default: &str) -> Result<Vec<Regex>> {
+    let items = ::settings::value::split_list(given.get(key).map_or(default, String::as_str));
+    let compile = |item: &String| {
+        let invalid =
+            |error| Error::Refused(format!("{key} has the invalid regular expression {item}: {error}"));
+        text::pattern::whole(item).map_err(invalid)
+    };
+    items.iter().filter(|item| !item.is_empty()).map(compile).collect()
+}
+
+fn at_least<T: FromStr + PartialOrd + std::fmt::Display>(
+    given: &Properties,
+    key: &str,
+    min: T,
+) -> Result<Option<T>> {
+    let Some(text) = given.get(key) else { return Ok(None) };
+    match text.trim().parse() {
+        Ok(number) if number >= min => Ok(Some(number)),
+        _ => Err(Error::Refused(format!("{key} must be a whole number of at least {min}, not {text}"))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(pairs: &[(&str, &str)]) -> Result<Settings> {
+        Settings::parse(&pairs.iter().map(|(key, value)| (key.to_string(), value.to_string())).collect())
+    }
+
+    #[test]
+    fn patterns_match_whole_names_and_never_internal_topics() {
+        let settings =
+            parse(&[(TOPICS_INCLUDE, "orders.*, _.*"), (TOPICS_EXCLUDE, ".*-test"), (ACLS_INCLUDE, "")])
+                .unwrap();
+        let names = ["orders", "orders-eu", "my-orders", "orders-test", "_schemas", "__consumer_offsets"];
+        assert_eq!(names.map(|name| settings.wants_topic(name)), [true, true, false, false, true, false]);
+        assert!(settings.acls.is_empty() && settings.groups.matches("any"));
+        assert!(!settings.topic_properties.matches("leader.replication.throttled.replicas"));
+    }
+
+    #[test]
+    fn a_wrong_value_is_named() {
+        for (key, value) in [
+            (TOPICS_INCLUDE, "*"),
+            (MAX_BYTES_PER_SECOND, "1M"),
+            (REPLICATION_FACTOR, "0"),
+            (DISCOVERY_ENABLE, "no"),
+        ] {
+            assert!(parse(&[(key, value)]).unwrap_err().to_string().starts_with(key), "{key}");
+        }
+    }
+}

@@ -1,0 +1,203 @@
+//! `mirror promote` and `mirror failover`. The brokers do the work, so both can be repeated, and this only waits.
+
+use std::time::Duration;
+
+use mirror::MirroredTopic;
+use mirror::operations::partition_ends;
+use mirror_rules::state::Phase;
+use serde_json::{Value, json};
+use text::plural;
+use tokio::time::{Instant, sleep};
+
+use super::{Call, lifecycle};
+use crate::jobs::progress_line::ProgressLine;
+use crate::output::{say, table};
+use crate::{ToolExit, units};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+/// What a promotion that has begun to stop its topics still gets after the timeout.
+const STOPPING_TIME: Duration = Duration::from_secs(10);
+
+pub async fn promote(call: &Call<'_>) -> Result<(), ToolExit> {
+    call.require_selection()?;
+    let mut deadline = deadline(call)?;
+    let mut topics = call.topics()?;
+    if let Some(topic) = topics.iter().find(|topic| topic.entry.phase == Phase::Paused) {
+        return Err(ToolExit::error(format!(
+            "{} is paused. Resume it, so that it can catch up.",
+            topic.name
+        )));
+    }
+    let mut progress = ProgressLine::new();
+    let mut reason = None;
+    while topics.iter().any(|topic| topic.entry.phase.is_copying()) {
+        let copying = in_phases(&topics, Phase::is_copying);
+        let is_late = Instant::now() >= deadline;
+        let missing = topic_problem(call).await;
+        let phase = if is_late || missing.is_some() { Phase::Mirroring } else { Phase::Promoting };
+        match call.destination.move_to(&copying, phase).await {
+            Ok(()) if phase == Phase::Mirroring => {
+                if let Some(problem) = missing {
+                    return Err(ToolExit::error(format!(
+                        "Nothing was promoted: {problem}. To promote the other topics, name them with --topic."
+                    )));
+                }
+                let reason = reason.unwrap_or_else(|| "the source did not respond in time".to_owned());
+                return Err(ToolExit::error(format!(
+                    "Nothing was promoted, because {reason}. The mirror goes on."
+                )));
+            }
+            Ok(()) => {}
+            // The brokers may have changed a phase meanwhile.
+            Err(_) if current(call, &copying).await? != copying => {}
+            Err(error) => return Err(error.into()),
+        }
+        sleep(POLL_INTERVAL).await;
+        reason = waiting(call).await.or(reason);
+        progress.show("", reason.as_deref());
+        topics = current(call, &topics).await?;
+    }
+    deadline = deadline.max(Instant::now() + STOPPING_TIME);
+    let topics = finish(call, topics, deadline).await?;
+    if let Some(topic) = topics.iter().find(|topic| topic.entry.uncopied > Some(0)) {
+        return Err(ToolExit::error(format!(
+            "The source's {} has records that are not here: a producer still wrote there when the mirror ended.",
+            topic.name
+        )));
+    }
+    Ok(())
+}
+
+pub async fn fail_over(call: &Call<'_>) -> Result<(), ToolExit> {
+    call.require_selection()?;
+    let deadline = deadline(call)?;
+    let topics = call.topics()?;
+    if let Some(problem) = topic_problem(call).await {
+        eprintln!("WARN {problem}");
+    }
+    let running = in_phases(&topics, |phase| phase < Phase::Stopping);
+    call.destination.move_to(&running, Phase::Stopping).await?;
+    finish(call, topics, deadline).await.map(drop)
+}
+
+fn deadline(call: &Call<'_>) -> Result<Instant, ToolExit> {
+    let ms = call.parsed.value("timeout")?.map(units::duration_ms).transpose();
+    let ms = ms.map_err(|why| ToolExit::error(format!("--timeout: {why}")))?;
+    let year = Duration::from_secs(365 * 86_400);
+    Ok(Instant::now() + ms.map_or(DEFAULT_TIMEOUT, |ms| Duration::from_millis(ms.unsigned_abs()).min(year)))
+}
+
+fn in_phases(topics: &[MirroredTopic], is_wanted: impl Fn(Phase) -> bool) -> Vec<MirroredTopic> {
+    topics.iter().filter(|topic| is_wanted(topic.entry.phase)).cloned().collect()
+}
+
+/// The same topics as they are now.
+async fn current(call: &Call<'_>, topics: &[MirroredTopic]) -> Result<Vec<MirroredTopic>, ToolExit> {
+    let all = call.destination.mirrors().await?.topics;
+    let find = |topic: &MirroredTopic| {
+        let found = all.binary_search_by(|other| other.name.cmp(&topic.name)).ok().map(|at| &all[at]);
+        let deleted = || ToolExit::error(format!("{} has been deleted.", topic.name));
+        found.filter(|found| found.id == topic.id).cloned().ok_or_else(deleted)
+    };
+    topics.iter().map(find).collect()
+}
+
+/// Why --all-topics would leave a part of the source behind.
+async fn topic_problem(call: &Call<'_>) -> Option<String> {
+    if call.names_topics() {
+        return None;
+    }
+    let lines = call.destination.reports().await.ok()?;
+    lines.into_iter().filter(|line| line.mirror == call.name).find_map(|line| line.topic_problem)
+}
+
+async fn waiting(call: &Call<'_>) -> Option<String> {
+    let lines = call.destination.reports().await.ok()?;
+    lines.into_iter().filter(|line| line.mirror == call.name).find_map(|line| line.waiting)
+}
+
+/// Waits until the topics are stopped, and prints where they ended.
+async fn finish(
+    call: &Call<'_>,
+    mut topics: Vec<MirroredTopic>,
+    deadline: Instant,
+) -> Result<Vec<MirroredTopic>, ToolExit> {
+    let mut progress = ProgressLine::new();
+    loop {
+        topics = current(call, &topics).await?;
+        let Some(topic) = topics.iter().find(|topic| topic.entry.phase != Phase::Stopped) else { break };
+        if topic.entry.phase == Phase::Paused {
+            return Err(ToolExit::error(format!("{} was paused meanwhile.", topic.name)));
+        }
+        let reason = waiting(call).await;
+        if Instant::now() >= deadline {
+            return Err(ToolExit::error(format!(
+                "{} accepts no producers yet: {}. The brokers keep trying. Repeat the command to wait for them.",
+                topic.name,
+                reason.as_deref().unwrap_or("no broker says why")
+            )));
+        }
+        progress.show("", reason.as_deref());
+        sleep(POLL_INTERVAL).await;
+    }
+    let is_stopped = |state: mirror_rules::state::State<'_>| {
+        topics.iter().all(|topic| state.read_only_phase(topic.id).is_none())
+    };
+    call.destination.await_brokers(is_stopped).await;
+    if !call.names_topics() {
+        lifecycle::set_discovery(call, false).await?;
+    }
+    print_ends(call, &topics).await?;
+    let all = call.destination.mirrors().await?.topics;
+    let is_left =
+        |topic: &&MirroredTopic| topic.entry.mirror == call.name && topic.entry.phase != Phase::Stopped;
+    match all.iter().find(is_left).filter(|_| !call.names_topics()) {
+        Some(topic) => Err(ToolExit::error(format!(
+            "The mirror has found the new topic {}. Repeat the command.",
+            topic.name
+        ))),
+        None => Ok(topics),
+    }
+}
+
+async fn print_ends(call: &Call<'_>, topics: &[MirroredTopic]) -> Result<(), ToolExit> {
+    let ends = partition_ends(&call.destination, topics).await?;
+    let row = |end: &mirror::operations::PartitionEnd| {
+        json!({
+            "topic": &*end.name.topic,
+            "partition": end.name.partition,
+            "end_offset": end.end_offset,
+            "aborted_transactions": end.aborted_transactions,
+        })
+    };
+    let rows: Vec<Value> = ends.iter().map(row).collect();
+    if call.parsed.has("json") {
+        let topic = |topic: &MirroredTopic| json!({ "topic": &*topic.name, "uncopied_records": topic.entry.uncopied });
+        say!("{:#}", json!({ "topics": Vec::from_iter(topics.iter().map(topic)), "partitions": rows }));
+        return Ok(());
+    }
+    table(&["topic", "partition", "end_offset", "aborted_transactions"], rows, false);
+    for topic in topics {
+        if let Some(count @ 1..) = topic.entry.uncopied {
+            eprintln!("WARN {}: {} of the source are not copied", topic.name, plural(count, "offset"));
+        }
+    }
+    if topics.iter().any(|topic| topic.entry.uncopied.is_none()) {
+        eprintln!(
+            "WARN the source did not tell where its topics end. Any records after these offsets are not copied"
+        );
+    }
+    if ends.iter().any(|end| end.aborted_transactions > 0)
+        || topics.iter().any(|topic| topic.entry.uncopied != Some(0))
+    {
+        eprintln!(
+            "WARN a transaction over several partitions may be committed in some of them, and aborted or missing in others"
+        );
+    }
+    say!(
+        "The mirror of {} has ended. Point producers and consumers at this cluster.",
+        plural(topics.len(), "topic")
+    );
+    Ok(())
+}
