@@ -161,6 +161,10 @@ impl Source for LiveCluster {
         if data.error_code == ErrorCode::OffsetOutOfRange.code() {
             return Ok(Fetched::OutOfRange);
         }
+        if data.error_code == ErrorCode::KafkaStorageError.code() {
+            let text = "its leader cannot read it from the disk or from tiered storage; see `barnabas cluster status`";
+            return Err(client::Error::Broker(ErrorCode::KafkaStorageError, Some(text.to_owned())).into());
+        }
         client::Error::check(data.error_code, None)?;
         if data.diverging_epoch.end_offset >= 0 {
             let diverging = data.diverging_epoch;

@@ -64,12 +64,16 @@ pub async fn run(admin: &Admin, mut reader: CatalogReader, parsed: &Parsed) -> R
     let outcome = reader.catch_up(&mut progress).await;
     progress.clear();
     let catalog = outcome.is_ok().then_some(&reader.catalog);
-    if let Err(error) = outcome {
-        eprintln!("WARN {}", error.into_message());
-    }
+    let unreadable = outcome.err().map(ToolExit::into_message);
     let mut remote: BTreeSet<&str> = reports.0.keys().map(String::as_str).collect();
     remote.extend(reader.catalog.topics());
     let partitions = partitions::tiered(admin, only, &remote).await?;
+    match unreadable {
+        // Without permissions, a cluster looks as if it had no tiered topic.
+        Some(why) if partitions.is_empty() && reports.0.is_empty() => return Err(ToolExit::error(why)),
+        Some(why) => eprintln!("WARN {why}"),
+        None => {}
+    }
     if let (Some(topic), true) = (only, partitions.is_empty())
         && !has_failure(topic)
     {
