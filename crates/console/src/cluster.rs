@@ -1,4 +1,4 @@
-//! The API of the overview, brokers, topics, groups, queues, Streams, transactions, the search, balancing and reassignments.
+//! The API of the overview, brokers, topics, groups, queues, Streams, transactions, the search, mirrors, balancing and reassignments.
 //!
 //! Lists of the whole cluster come from a `snapshot`, which `watch` keeps for each login. A single topic or group is
 //! read when it is asked for. `read` has the requests for both.
@@ -14,6 +14,7 @@ mod hanging;
 mod health_check;
 mod lag_findings;
 mod lags;
+mod mirrors;
 mod overview;
 mod queues;
 mod read;
@@ -66,6 +67,8 @@ pub fn routes() -> Routes {
         .routes(routes!(transactions::abort_transaction))
         .routes(routes!(hanging::hanging_rows))
         .routes(routes!(hanging::abort_hanging))
+        .routes(routes!(mirrors::mirror_rows))
+        .routes(routes!(mirrors::mirrored_topic_rows))
         .merge(balancing::routes())
         .merge(queues::routes())
         .merge(reassignment::routes())

@@ -13,6 +13,7 @@ mod requests;
 mod service;
 mod settings;
 mod source;
+mod status;
 
 pub use self::settings::Settings;
 pub use destination::{Destination, MirroredTopic, Mirrors};
@@ -21,3 +22,4 @@ pub use plan::Plan;
 pub use report::ReportLine;
 pub use service::serve;
 pub use source::Source;
+pub use status::{MirrorStatus, TopicStatus};

@@ -149,6 +149,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "health",
             "balancer",
             "cluster-jobs",
+            "mirror",
             "text",
             "patterns",
             "settings",

@@ -130,6 +130,28 @@ export class Cluster {
     return stop(this.nodes[id - 1].process);
   }
 
+  /** Starts a cluster of one node with a console, beside this one. */
+  async otherNode(name, more = {}) {
+    // The node's controller takes the next port.
+    const port = await until("two free ports in a row", async () => {
+      const first = await freePort();
+      return (await freePort()) === first + 1 && first;
+    });
+    const [web] = await addresses(1);
+    const settings = {
+      "barnabas.console.listener": web,
+      "barnabas.metrics.listener": "",
+      "barnabas.shards": 2,
+      ...more,
+    };
+    const overrides = Object.entries(settings).flatMap(([key, value]) => ["--override", `${key}=${value}`]);
+    const options = ["--port", `${port}`, "--data", join(this.folder, name), ...overrides];
+    const process = start([BINARY, "server", ...options], join(this.folder, `${name}.log`));
+    const command = (line, input) =>
+      run([BINARY, ...line.split(" "), "--bootstrap-server", `127.0.0.1:${port}`], input);
+    return { process, url: await answering(`http://${web}`), command };
+  }
+
   /** Starts `barnabas console`, and gives its URL. */
   async console(name, options) {
     const [address] = await addresses(1);

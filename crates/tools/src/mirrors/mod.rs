@@ -105,7 +105,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let destination = Destination { admin };
         let mirrors = destination.mirrors().await?;
         if action == "status" {
-            return status::run(&destination, &mirrors, parsed).await;
+            return status::run(&destination, mirrors, parsed).await;
         }
         let call = Call { name: parsed.required("mirror")?, destination, mirrors, parsed };
         if action == "create" {

@@ -13,7 +13,7 @@ interface SidebarEntry {
   icon: IconName;
   /** Such as `/topics`. The entry is marked on all pages below it. */
   path: string;
-  /** Overview 10, Brokers 20, Topics 30, Groups 40, Queues 41, Streams 43, Connectors 45, Schemas 46, Transactions 50, Charts 60, Alerts 70, Access 80, Balancing 85, Reassignment 90, Metadata 100. */
+  /** Overview 10, Brokers 20, Topics 30, Groups 40, Queues 41, Streams 43, Connectors 45, Schemas 46, Transactions 50, Charts 60, Alerts 70, Access 80, Balancing 85, Reassignment 90, Mirrors 95, Metadata 100. */
   order: number;
 }
 

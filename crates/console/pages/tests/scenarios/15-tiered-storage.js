@@ -3,34 +3,18 @@
 import assert from "node:assert/strict";
 import { mkdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { freePort, run, start, stop, until } from "../processes.js";
+import { stop, until } from "../processes.js";
 
-const BINARY = process.env.BARNABAS_BINARY;
 const RECORDS = 300;
 
 async function startNode(cluster, bucket, alerts) {
-  // The node's controller takes the next port.
-  const port = await until("two free ports in a row", async () => {
-    const first = await freePort();
-    return (await freePort()) === first + 1 && first;
-  });
-  const web = `127.0.0.1:${await freePort()}`;
-  const settings = {
+  return cluster.otherNode("tiered-node", {
     "barnabas.remote.url": `file://${bucket}`,
-    "barnabas.console.listener": web,
     "barnabas.alerts.file": await cluster.alertsFile("tiered-storage", alerts),
-    "barnabas.metrics.listener": "",
-    "barnabas.shards": 2,
     "log.retention.check.interval.ms": 200,
     "remote.log.manager.task.retry.backoff.max.ms": 500,
     "rlmm.config.remote.log.metadata.topic.num.partitions": 2,
-  };
-  const overrides = Object.entries(settings).flatMap(([key, value]) => ["--override", `${key}=${value}`]);
-  const options = ["--port", `${port}`, "--data", join(cluster.folder, "tiered-node"), ...overrides];
-  const process = start([BINARY, "server", ...options], join(cluster.folder, "tiered-node.log"));
-  await until("the tiered node", async () => (await fetch(`http://${web}/ui/`)).ok);
-  const command = (line, input) => run([BINARY, ...line.split(" "), "--bootstrap-server", `127.0.0.1:${port}`], input);
-  return { process, url: `http://${web}`, command };
+  });
 }
 
 /** Records of 10 KB, which fill some segments of 1 MiB. */

@@ -1,0 +1,6 @@
+import { addPage, addSidebarEntry } from "../kit";
+import { MirrorsPage } from "./MirrorsPage";
+import { t } from "./texts";
+
+addPage("/mirrors", MirrorsPage);
+addSidebarEntry({ title: t.mirrors, icon: "copy", path: "/mirrors", order: 95 });
