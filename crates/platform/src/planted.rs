@@ -640,6 +640,10 @@ pub enum Planted {
     RemoteTimesNotSearched,
     /// A fetch waits for a download although another of its partitions has local records.
     LocalRecordsWaitForBucket,
+    /// A replica takes every finished remote segment for its own, also those of a leader that lost an unclean election.
+    LineageIgnored,
+    /// ListOffsets gives the first offset of the newest remote segment as the latest tiered offset.
+    TieredOffsetIsSegmentStart,
 }
 
 #[cfg(feature = "planted")]

@@ -10,6 +10,8 @@ use crate::coverage::Coverage;
 use crate::faults::Fault;
 use crate::invariants::compaction;
 use crate::model::Model;
+use crate::tiered::lineage::Fetched;
+use crate::tiered::offsets::Lookup;
 
 pub enum Command {
     /// Connects to the given machine, or to a random one if `None`.
@@ -31,6 +33,12 @@ pub enum Command {
     DeliverLateMarker(i64),
     /// An action on the broker that is added during the run.
     AddedBroker(BrokerAction),
+    /// Takes a machine's node down. It stays down while the client repeats the command.
+    KeepDown(usize),
+    /// Remembers a machine's tiered logs for the next `CheckTieredLookup`.
+    BeginTieredLookup(usize),
+    CheckTieredLookup(Box<Lookup>),
+    CheckFetchedLineage(Box<Fetched>),
 }
 
 /// An action that the simulated operator takes on the broker that is added during the run.

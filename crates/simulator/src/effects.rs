@@ -398,6 +398,10 @@ impl World {
             }
             Command::DeliverLateMarker(producer_id) => self.deliver_late_marker(producer_id),
             Command::AddedBroker(what) => self.change_added_broker(what),
+            Command::KeepDown(machine) => self.keep_down(machine),
+            Command::BeginTieredLookup(machine) => self.begin_tiered_lookup(machine),
+            Command::CheckTieredLookup(lookup) => self.check_tiered_lookup(&lookup),
+            Command::CheckFetchedLineage(fetched) => self.check_fetched_lineage(&fetched),
             Command::Send { bytes, correlation, api_key, version, has_no_response } => {
                 let request =
                     PendingRequest { correlation, api_key, version, sent_at: self.now, has_no_response };

@@ -156,7 +156,7 @@ impl World {
 
     /// Starts the node, unless it runs or its machine must stay off.
     pub fn start(&mut self, machine: MachineIndex) {
-        if self.machines[machine].node.is_some() || self.is_off(machine) {
+        if self.machines[machine].node.is_some() || self.is_off(machine) || self.is_kept_down(machine) {
             return;
         }
         let is_full = self.files(machine).space("/".as_ref()).is_ok_and(|(total, _)| total < u64::MAX);

@@ -158,6 +158,7 @@ pub fn run(options: Options) -> Report {
     }
     world.schedule(faults_end, WorldEvent::FaultsOver);
     world.plan_outage(options.seed);
+    world.plan_unclean_elections(options.seed);
     if nodes > 1 {
         raise_barriers(&mut world, options.seed);
     }

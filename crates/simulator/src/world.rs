@@ -518,8 +518,8 @@ impl World {
             return;
         }
         for status in self.replica_changes.changed() {
-            let found =
-                self.model.replica_progress.check(machine, node.life, &status, self.model.is_lossless);
+            let is_lossless = self.model.is_lossless && !self.model.survival.is_given_up(&status.id);
+            let found = self.model.replica_progress.check(machine, node.life, &status, is_lossless);
             self.model.violations.extend(found.err());
             let partition = self.model.partitions.get(&status.id);
             let found = self.model.in_sync_members.update((machine, node.life), &status, partition);

@@ -210,6 +210,7 @@ impl Planted {
         Planted::LaterAbortsIgnored,
         Planted::ObjectsDeletedEarly,
         Planted::DeletedTopicKeepsObjects,
+        Planted::TieredOffsetIsSegmentStart,
         Planted::FailedUploadFinished,
         Planted::RemoteTimesNotSearched,
         Planted::LocalRecordsWaitForBucket,
@@ -381,5 +382,6 @@ impl Planted {
         Planted::PinnedTopicMoved,
         Planted::LeaderStaysInMaintenance,
         Planted::RemoteSnapshotNotInstalled,
+        Planted::LineageIgnored,
     ];
 }

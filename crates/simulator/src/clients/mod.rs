@@ -45,8 +45,10 @@ mod schema_producer;
 pub mod stale_broker;
 mod standalone_consumer;
 pub mod stray_batches;
+mod tiered_offset_client;
 mod tiering_operator;
 pub mod token_holder;
+mod unclean_elections;
 
 use crate::commands::{ClientContext, Reply};
 use crate::invariants::liveness::Progress;
@@ -74,7 +76,9 @@ pub use reassigner::Reassigner;
 pub use schema_producer::SchemaProducer;
 pub use standalone_consumer::StandaloneConsumer;
 pub use stray_batches::StrayBatchClient;
+pub use tiered_offset_client::TieredOffsetClient;
 pub use tiering_operator::TieringOperator;
+pub use unclean_elections::UncleanElections;
 
 /// The listener for clients.
 pub const CLIENTS: u16 = 0;

@@ -5,9 +5,9 @@
 //! A replica that has lost records in a crash is treated as still having them until its broker registers again, because
 //! only then does the controller learn of the crash. In runs where disks can lose records, a leader may lack committed
 //! records that all other replicas have lost too. In that case a joining replica only needs the records that the leader
-//! had at the start of its epoch, plus those committed since.
+//! had at the start of its epoch, plus those committed since. The same holds after an unclean election.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use broker::shard::inspection::ReplicaStatus;
 use metadata::image::MetadataImage;
@@ -38,6 +38,8 @@ struct Committed {
 pub struct InSyncMembers {
     /// True if no disk loses any data in this run.
     pub is_lossless: bool,
+    /// The partitions that may lose records to an unclean election, even if no disk loses any.
+    unclean: BTreeSet<TopicIdPartition>,
     /// True if `eligible.leader.replicas.version` may have been 0 at some point. At that level, the last in-sync
     /// replica is re-elected as leader no matter how many records it has lost.
     is_unprotected: bool,
@@ -51,6 +53,10 @@ pub struct InSyncMembers {
 }
 
 impl InSyncMembers {
+    pub fn allow_loss(&mut self, id: TopicIdPartition) {
+        self.unclean.insert(id);
+    }
+
     /// Records the incarnation id that a starting node uses in this life (start count).
     pub fn started(&mut self, incarnation_id: Uuid, life: u32) {
         self.lives.insert(incarnation_id, life);
@@ -93,7 +99,7 @@ impl InSyncMembers {
         if epoch < known.epoch {
             return Ok(());
         }
-        if epoch > known.epoch && !self.is_lossless {
+        if epoch > known.epoch && (!self.is_lossless || self.unclean.contains(&now.id)) {
             known.offset = known.offset.min(now.epoch_start.0);
         }
         known.epoch = epoch;
@@ -126,7 +132,10 @@ impl InSyncMembers {
         partition: &PartitionState,
     ) -> Result<(), String> {
         let Some(committed) = self.committed.get_mut(id) else { return Ok(()) };
-        let may_lack_records = !self.is_lossless && (partition.is_recovering || self.is_unprotected);
+        let may_lack_records = match self.is_lossless {
+            true => partition.is_recovering && self.unclean.contains(id),
+            false => partition.is_recovering || self.is_unprotected,
+        };
         // If the new leader may lack records, reset the committed offset; the leader's high watermark will show which
         // records are left. This also applies if the in-sync set was empty, because changing
         // `eligible.leader.replicas.version` can put a replica back in sync before it is elected.

@@ -90,6 +90,7 @@ impl World {
             }
         }
         self.check_remote_retention(leader, id, log)?;
+        self.check_common_lineage(id, log)?;
         self.check_last_read(id, log)
     }
 

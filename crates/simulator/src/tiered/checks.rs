@@ -66,7 +66,7 @@ impl World {
     }
 
     /// A shard may act on a record before the turn that has committed it ends.
-    fn replay_all_remote_metadata(&mut self) {
+    pub(super) fn replay_all_remote_metadata(&mut self) {
         for machine in 0..self.machines.len() {
             self.replay_remote_metadata(machine);
         }
@@ -106,6 +106,9 @@ impl World {
                 let (partition, broker) = (record.partition, record.broker);
                 let Some(segment) = self.model.tiered.segments.replay(record) else { continue };
                 self.log_line(|| format!("node {} commits for {partition}: {segment:?}", broker.0 - 1));
+                if segment.state == SegmentState::CopyFinished {
+                    self.model.tiered.finished_at.insert(segment.id, self.now);
+                }
                 self.coverage.count("remote segment", format!("{:?}", segment.state));
                 if let Err(text) = self.check_remote_segment(partition, &segment) {
                     self.model.violation(format!("{partition} has {segment:?}, but {text}"));

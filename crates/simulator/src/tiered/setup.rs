@@ -3,7 +3,7 @@
 use platform::Random;
 
 use super::bucket::Bucket;
-use crate::clients::{HistoryReader, Program, TieringOperator};
+use crate::clients::{HistoryReader, Program, TieredOffsetClient, TieringOperator, UncleanElections};
 use crate::model::TopicSettings;
 use crate::world::{Client, SECOND, World, WorldEvent};
 
@@ -50,8 +50,14 @@ pub fn start(world: &mut World, seed: u64, faults_end: u64) {
     let mut random = Random::new(seed ^ 0x71e2_5eed_0000_0000);
     world.model.tiered.is_used = true;
     world.bucket = Bucket::with_faults(random.fork(), world.model.nodes, world.now + faults_end);
-    let programs: [Box<dyn Program>; 2] =
-        [Box::<HistoryReader>::default(), Box::<TieringOperator>::default()];
+    let mut programs: Vec<Box<dyn Program>> = vec![
+        Box::<HistoryReader>::default(),
+        Box::<TieringOperator>::default(),
+        Box::<TieredOffsetClient>::default(),
+    ];
+    if world.model.tiered.has_unclean_elections {
+        programs.push(Box::<UncleanElections>::default());
+    }
     for program in programs {
         world.schedule(2 * SECOND, WorldEvent::Wake { client: world.clients.len(), token: 0 });
         world.clients.push(Client { program, link: None, random: random.fork(), token: 0 });

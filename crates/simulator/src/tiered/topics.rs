@@ -3,8 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use metadata::image::{ConfigResource, MetadataImage};
+use protocol::Str;
 use types::{LeaderEpoch, Offset, TopicIdPartition, Uuid};
 
+use super::offsets::LeaderLog;
 use crate::invariants::remote_retention::Retention;
 use crate::invariants::remote_segments::RemoteSegments;
 use crate::world::MachineIndex;
@@ -12,6 +14,7 @@ use crate::world::MachineIndex;
 /// A topic that has or once had `remote.storage.enable=true`.
 #[derive(Clone, Debug, Default)]
 pub struct TieredTopic {
+    pub name: Str,
     pub partitions: i32,
     pub exists: bool,
     pub is_enabled: bool,
@@ -29,6 +32,8 @@ pub struct Tiered {
     pub metadata_topic: Option<Uuid>,
     pub topics: BTreeMap<Uuid, TieredTopic>,
     pub segments: RemoteSegments,
+    /// When the upload of each segment was committed.
+    pub finished_at: BTreeMap<Uuid, u64>,
     /// The offset below which the records of each partition may be gone.
     pub expired_ends: BTreeMap<TopicIdPartition, i64>,
     /// The log start offset of each replica.
@@ -39,6 +44,13 @@ pub struct Tiered {
     pub deletion_witnesses: BTreeSet<(TopicIdPartition, MachineIndex)>,
     /// The batches that `HistoryReader` has got in its last pass, for the partitions that it has finished.
     pub last_reads: BTreeMap<TopicIdPartition, Vec<(Offset, LeaderEpoch)>>,
+    /// The logs of the node that `TieredOffsetClient` is asking, when it sent its request.
+    pub logs_at_lookup: BTreeMap<TopicIdPartition, LeaderLog>,
+    pub has_unclean_elections: bool,
+    /// The partition of `UncleanElections`.
+    pub unclean_partition: Option<TopicIdPartition>,
+    /// The nodes that this client keeps down, with the time of their next start.
+    pub kept_down_until: BTreeMap<MachineIndex, u64>,
     /// The latest time that any node has seen.
     pub latest_wall_ms: i64,
     /// Since when the end of the run waits for tiered storage.
@@ -65,6 +77,7 @@ impl Tiered {
                 continue;
             }
             let tiered = TieredTopic {
+                name: topic.name.clone(),
                 partitions: topic.partitions.len() as i32,
                 exists: true,
                 is_enabled,
