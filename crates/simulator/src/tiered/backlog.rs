@@ -3,8 +3,8 @@
 
 use records::Batches;
 use storage::Log;
-use tiering::{RemoteSegment, SegmentState};
-use types::TopicIdPartition;
+use tiering::{RemoteSegment, SegmentState, epoch_at};
+use types::{Offset, TopicIdPartition};
 
 use super::bucket::parsed;
 use super::logs::Uploads;
@@ -134,10 +134,11 @@ impl World {
         if !self.model.tiered.topics[&id.topic_id].is_enabled {
             return Ok(());
         }
+        let uncounted_bytes = overlapping_bytes(log, &readable);
         let has_expired = |segment: &&&RemoteSegment| {
             retention.expires(Prefix {
                 age_ms: self.time(leader).wall_ms - segment.max_timestamp_ms - EXPIRY_DELAY_MS,
-                bytes_after: self.bytes_from(leader, &id, log, segment.end_offset.0 + 1),
+                bytes_after: self.bytes_from(leader, &id, log, segment.end_offset.0 + 1) - uncounted_bytes,
             })
         };
         // Segments overlap after a change of the leader, and some may be of another lineage.
@@ -169,4 +170,31 @@ impl World {
             None => Ok(()),
         }
     }
+}
+
+/// The size of the log's remote segments that overlap an earlier one or the local records, or that an unclean election
+/// has cut. Their share of the log is unknown to the leader, so `retention.bytes` counts them as empty.
+fn overlapping_bytes(log: &Log, readable: &[&RemoteSegment]) -> i64 {
+    let is_of_log =
+        |segment: &RemoteSegment, offset| epoch_at(segment, offset) == log.epochs().epoch_of(offset);
+    let mut segments = readable.to_vec();
+    segments.retain(|segment| is_of_log(segment, segment.start_offset.max(log.start_offset())));
+    segments.sort_by_key(|segment| segment.start_offset);
+    let local_start = log.local_start_offset();
+    let mut covered_end = Offset::ZERO;
+    let mut bytes = 0;
+    for segment in segments {
+        let end = segment.end_offset.plus(1);
+        if end <= covered_end || segment.start_offset >= local_start {
+            continue;
+        }
+        let is_cut = !is_of_log(segment, segment.end_offset);
+        if segment.start_offset < covered_end || end > local_start || is_cut {
+            bytes += i64::from(segment.size);
+        }
+        if !is_cut {
+            covered_end = end;
+        }
+    }
+    bytes
 }

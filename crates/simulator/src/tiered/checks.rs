@@ -182,7 +182,7 @@ impl World {
         let local_start = log.first_segment_base().0;
         let start = log.start_offset().0;
         // A log whose epoch file was lost gets its older epochs from the remote segments, and is checked then.
-        let lacks_epochs = log.epochs().entries().first().is_some_and(|first| first.1.0 > start);
+        let lacks_epochs = log.epochs().entries().first().map_or(local_start, |first| first.1.0) > start;
         if lacks_epochs && !self.model.tiered.local_starts.contains_key(&(id, machine)) {
             return;
         }

@@ -18,6 +18,9 @@ pub enum Uploads {
     Readable,
     /// Also those that were deleted since.
     EverFinished,
+    /// Also their batches before the replica's first known epoch. A log that has lost its epoch file gets the older
+    /// epochs back only after its node is ready, and the uploads of a single node are all of one lineage.
+    OfSingleNode,
 }
 
 #[derive(Default)]
@@ -45,7 +48,7 @@ impl World {
     ) -> RemoteRecords {
         let all = self.model.tiered.segments.of(id).iter().filter(|known| match uploads {
             Uploads::Readable => known.segment.state == SegmentState::CopyFinished,
-            Uploads::EverFinished => known.was_finished,
+            Uploads::EverFinished | Uploads::OfSingleNode => known.was_finished,
         });
         let mut segments: Vec<_> = all.map(|known| &known.segment).collect();
         segments.sort_by_key(|segment| segment.start_offset);
@@ -59,9 +62,11 @@ impl World {
             }
             for batch in Batches::new(bytes).flatten() {
                 let last = batch.last_offset();
-                if !(next..offsets.end).contains(&last.0)
-                    || log.epochs().epoch_of(last) != Some(batch.leader_epoch())
-                {
+                let is_of_log = match log.epochs().epoch_of(last) {
+                    Some(epoch) => epoch == batch.leader_epoch(),
+                    None => uploads == Uploads::OfSingleNode,
+                };
+                if !(next..offsets.end).contains(&last.0) || !is_of_log {
                     continue;
                 }
                 if batch.base_offset().0 > next && !may_have_gap {
@@ -82,7 +87,8 @@ impl World {
         self.model.tiered.topics.get(&id.topic_id)?;
         let log = self.replica_log(machine, id)?;
         let offsets = log.start_offset().0..log.first_segment_base().0;
-        let bytes = self.remote_records(id, log, offsets, Uploads::EverFinished).bytes;
+        let uploads = if self.is_cluster() { Uploads::EverFinished } else { Uploads::OfSingleNode };
+        let bytes = self.remote_records(id, log, offsets, uploads).bytes;
         let first = Batches::new(&bytes).next()?.ok()?.base_offset().0;
         Some((first, bytes))
     }
