@@ -53,6 +53,10 @@ fn seeds_of_three_nodes_that_once_found_a_bug_pass() {
 /// Seed, and what the bug did.
 const FOUND_AMONG_THREE: &[(u64, &str)] = &[
     (7, "after a power loss a node set aside the log of a topic that was missing in its first image"),
+    (
+        357,
+        "a tiered log that retention had emptied forgot its start in a crash, and later the epochs of its uploads",
+    ),
     (401, "a removed broker that started again was unregistered before its first heartbeat"),
     (771, "three nodes did the same, one after another, and acknowledged records were lost"),
     (

@@ -63,6 +63,8 @@ impl Log {
     pub(super) fn find_tiered_start(&mut self, were_epochs_rebuilt: bool) {
         match self.epochs.entries().first() {
             Some(&(_, first)) if !were_epochs_rebuilt => self.set_start_offset(first),
+            // Recovery has dropped the entries because they began at the log end or later: all records were deleted.
+            None if !were_epochs_rebuilt => self.set_start_offset(self.end_offset),
             _ => self.lacks_remote_epochs = self.has_unknown_epochs(),
         }
     }
