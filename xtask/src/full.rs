@@ -33,6 +33,7 @@ pub const STEPS: &[&str] = &[
     "interop connect",
     "interop console",
     "bench balancing",
+    "bench mirror",
     "bench console",
     "bench services",
     "interop schema-registry",

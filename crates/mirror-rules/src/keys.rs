@@ -11,6 +11,7 @@ pub const TOPIC_PROPERTIES_EXCLUDE: &str = "topic.properties.exclude";
 pub const REPLICATION_FACTOR: &str = "replication.factor";
 pub const REFRESH_INTERVAL_MS: &str = "refresh.interval.ms";
 pub const FETCH_MAX_BYTES: &str = "fetch.max.bytes";
+pub const NUM_FETCHERS: &str = "num.fetchers";
 pub const MAX_BYTES_PER_SECOND: &str = "max.bytes.per.second";
 /// Whether new topics and ACLs are copied. Pausing or ending all topics turns it off.
 pub const DISCOVERY_ENABLE: &str = "discovery.enable";
@@ -19,7 +20,7 @@ pub const SOURCE_CLUSTER_ID: &str = "source.cluster.id";
 
 pub const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 
-pub const OWN: [&str; 13] = [
+pub const OWN: [&str; 14] = [
     TOPICS_INCLUDE,
     TOPICS_EXCLUDE,
     GROUPS_INCLUDE,
@@ -30,6 +31,7 @@ pub const OWN: [&str; 13] = [
     REPLICATION_FACTOR,
     REFRESH_INTERVAL_MS,
     FETCH_MAX_BYTES,
+    NUM_FETCHERS,
     MAX_BYTES_PER_SECOND,
     DISCOVERY_ENABLE,
     SOURCE_CLUSTER_ID,

@@ -24,6 +24,8 @@ pub struct Settings {
     pub refresh_interval: Duration,
     /// For one partition.
     pub fetch_bytes_max: i32,
+    /// For each broker of the source.
+    pub fetcher_count: u8,
     pub bytes_per_second_max: Option<u64>,
     pub discovers: bool,
     pub source_cluster_id: Option<String>,
@@ -68,6 +70,7 @@ impl Settings {
                 at_least(given, REFRESH_INTERVAL_MS, 100_u32)?.unwrap_or(5000).into(),
             ),
             fetch_bytes_max: at_least(given, FETCH_MAX_BYTES, 1024)?.unwrap_or(4 << 20),
+            fetcher_count: at_least(given, NUM_FETCHERS, 1)?.unwrap_or(4),
             bytes_per_second_max: at_least(given, MAX_BYTES_PER_SECOND, 1024)?,
             discovers: match given.get(DISCOVERY_ENABLE).map(|text| text.trim().to_lowercase()).as_deref() {
                 None | Some("true") => true,

@@ -7,6 +7,7 @@ mod client;
 mod connect;
 mod connectors;
 mod console;
+mod mirror;
 mod queues;
 mod services;
 mod streams;
@@ -36,6 +37,8 @@ pub struct Bench {
 enum Command {
     /// Take a cluster under load from three brokers to six and back
     Balancing(balancing::BalancingBench),
+    /// Measure a mirror beside Java's MirrorMaker 2
+    Mirror(mirror::MirrorBench),
     /// Compare the Rust client with rdkafka, in records per CPU-second of the client: docs/benchmarks/rust-client.md
     Client(client::ClientBench),
     /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/connect/offsets-and-errors.md
@@ -60,6 +63,7 @@ impl Bench {
         match self.command {
             None => self.broker.run(),
             Some(Command::Balancing(command)) => command.run(),
+            Some(Command::Mirror(command)) => command.run(),
             Some(Command::Client(command)) => command.run(),
             Some(Command::Connect(command)) => command.run(),
             Some(Command::Connectors(command)) => command.run(),

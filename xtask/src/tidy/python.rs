@@ -5,9 +5,10 @@ use anyhow::Result;
 use crate::support::connector_programs::{self, RECIPES};
 use crate::support::{install, shell};
 
-const SCRIPTS: [&str; 7] = [
+const SCRIPTS: [&str; 8] = [
     "bench/balancing/balancing.py",
     "bench/instructions",
+    "bench/mirror/mirror.py",
     "bench/services/services.py",
     "compat/kafka-suite/score.py",
     "compat/python/cluster_mirror.py",

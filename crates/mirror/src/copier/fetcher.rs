@@ -18,20 +18,20 @@ use tokio::time::{Instant, sleep, sleep_until};
 use types::{LeaderEpoch, Offset};
 
 use super::Copier;
-use super::track::{Cursor, Track};
+use super::track::{Cursor, FetcherId, Track};
 use crate::error::refuse;
 use crate::requests::{self, Asked};
 use crate::{Error, Result, Source};
 
 const WAIT_MS: i32 = 500;
-const RESPONSE_BYTES_MAX: u64 = 16 << 20;
+const RESPONSE_BYTES_MAX: u64 = 8 << 20;
 /// From this version on, a fetch names topics by id, so it cannot get the records of a new topic with the same name.
 const VERSION_WITH_IDS: i16 = 13;
 const IDLE_INTERVAL: Duration = Duration::from_millis(20);
 
 pub struct Fetcher {
     pub(super) copier: Rc<Copier>,
-    broker: NodeId,
+    id: FetcherId,
     /// Both with connections of their own, on which no other request waits behind a fetch or an append.
     source: Cluster,
     own: Cluster,
@@ -54,14 +54,14 @@ struct Append {
 }
 
 impl Fetcher {
-    pub fn new(copier: Rc<Copier>, source: &Source, broker: NodeId) -> Fetcher {
+    pub fn new(copier: Rc<Copier>, source: &Source, id: FetcherId) -> Fetcher {
         let source = source.cluster().with_own_connections();
         let own = copier.mirror.destination.admin.cluster.with_own_connections();
-        Fetcher { copier, broker, source, own }
+        Fetcher { copier, id, source, own }
     }
 
-    /// Returns when the broker leads none of the partitions.
-    pub async fn run(self) -> NodeId {
+    /// Returns when it has no partition.
+    pub async fn run(self) -> FetcherId {
         let mut appends = BTreeMap::new();
         let mut round = 0;
         while self.copier.tracks.borrow().values().any(|track| self.is_own(track)) {
@@ -84,11 +84,11 @@ impl Fetcher {
                 tokio::join!(self.fetch(&wanted, round), self.append(std::mem::take(&mut appends)));
             appends = self.take(&wanted, fetched);
         }
-        self.broker
+        self.id
     }
 
     fn is_own(&self, track: &Track) -> bool {
-        track.leader.is_some_and(|leader| leader.node == self.broker)
+        track.fetcher() == Some(self.id)
     }
 
     pub(super) fn select<T>(&self, value: impl Fn(&Track) -> Option<T>) -> Asked<T> {
@@ -98,7 +98,7 @@ impl Fetcher {
     }
 
     pub(super) async fn source_connection(&self) -> Result<Connection> {
-        self.source.node(self.broker).await.map_err(Error::Source)
+        self.source.node(self.id.0).await.map_err(Error::Source)
     }
 
     pub(super) async fn own_connection(&self) -> Result<Connection> {
@@ -126,7 +126,10 @@ impl Fetcher {
         let request = FetchRequest {
             max_wait_ms: WAIT_MS,
             min_bytes: 1,
-            max_bytes: settings.bytes_per_second_max.map_or(bytes_max, |rate| bytes_max.min(rate / 4)) as i32,
+            max_bytes: settings
+                .bytes_per_second_max
+                .map_or(bytes_max, |rate| bytes_max.min(rate / 4 / u64::from(settings.fetcher_count)))
+                as i32,
             topics: topics.collect(),
             ..Default::default()
         };

@@ -1,5 +1,5 @@
-//! Copies the records of the partitions that this broker leads. It finds their leaders in the source, and runs one
-//! `Fetcher` for each of those brokers.
+//! Copies the records of the partitions that this broker leads. It finds their leaders in the source, and runs a few
+//! `Fetcher`s for each of those brokers, so that a long link carries one response while the next is requested.
 
 mod alignment;
 mod fetcher;
@@ -20,7 +20,7 @@ use crate::service::Mirror;
 use crate::source::SourceTopics;
 use crate::{Error, ReportLine, Result};
 use fetcher::Fetcher;
-use track::{SourceLeader, Track};
+use track::{FetcherId, SourceLeader, Track};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// A source's broker that hangs causes no error, so its partitions are looked up without one.
@@ -61,7 +61,9 @@ impl Copier {
                 let mut track =
                     before.remove(&name).filter(|track| track.topic.id == topic.id).unwrap_or_else(|| {
                         self.tracks_made.set(self.tracks_made.get() + 1);
-                        Track::new(Rc::clone(&topic), leader_epoch, self.tracks_made.get() << 32)
+                        let lane =
+                            (self.tracks_made.get() % u64::from(self.mirror.settings.fetcher_count)) as u8;
+                        Track::new(Rc::clone(&topic), leader_epoch, lane, self.tracks_made.get() << 32)
                     });
                 if std::mem::replace(&mut track.leader_epoch, leader_epoch) != leader_epoch {
                     track.restart();
@@ -95,7 +97,7 @@ impl Copier {
 
     pub async fn run(self: Rc<Self>) {
         let mut fetchers = JoinSet::new();
-        let mut running: BTreeSet<NodeId> = BTreeSet::new();
+        let mut running: BTreeSet<FetcherId> = BTreeSet::new();
         let mut looked_up_at = Instant::now();
         let mut raised_at = None;
         loop {
@@ -114,12 +116,12 @@ impl Copier {
             while let Some(ended) = fetchers.try_join_next() {
                 running.remove(&ended.expect("a fetcher has panicked"));
             }
-            for leader in self.tracks.borrow().values().filter_map(|track| track.leader) {
-                if !running.contains(&leader.node)
+            for id in self.tracks.borrow().values().filter_map(Track::fetcher) {
+                if !running.contains(&id)
                     && let Ok(source) = self.mirror.source()
                 {
-                    running.insert(leader.node);
-                    fetchers.spawn_local(Fetcher::new(Rc::clone(&self), &source, leader.node).run());
+                    running.insert(id);
+                    fetchers.spawn_local(Fetcher::new(Rc::clone(&self), &source, id).run());
                 }
             }
             sleep(CHECK_INTERVAL).await;

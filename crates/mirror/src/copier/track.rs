@@ -36,9 +36,13 @@ pub struct Cursor {
     pub fetch_offset: i64,
 }
 
+/// A broker of the source, and one of its fetchers.
+pub type FetcherId = (NodeId, u8);
+
 pub struct Track {
     pub topic: Rc<MirroredTopic>,
     pub leader_epoch: i32,
+    lane: u8,
     /// The highest epoch that the source is known to have.
     pub source_epoch: i32,
     pub leader: Option<SourceLeader>,
@@ -64,11 +68,12 @@ pub struct Track {
 }
 
 impl Track {
-    pub fn new(topic: Rc<MirroredTopic>, leader_epoch: i32, generation: u64) -> Track {
+    pub fn new(topic: Rc<MirroredTopic>, leader_epoch: i32, lane: u8, generation: u64) -> Track {
         let now = Instant::now();
         Track {
             topic,
             leader_epoch,
+            lane,
             source_epoch: -1,
             leader: None,
             cursor: None,
@@ -86,6 +91,10 @@ impl Track {
             goal: None,
             current_at: now,
         }
+    }
+
+    pub fn fetcher(&self) -> Option<FetcherId> {
+        Some((self.leader?.node, self.lane))
     }
 
     /// Whether the partition may take the source's batches.
