@@ -318,7 +318,7 @@ def check_following(source: Cluster, destination: Cluster) -> None:
     described = "PartitionCount: 3.*max.message.bytes=2000000.*retention.ms=-1|PartitionCount: 3.*retention.ms=-1.*=2000000"
     until("new config", lambda: re.search(described, destination.run("topics describe trimmed")))
     until("new ACLs", lambda: re.findall("alice|bob", destination.run("kafka-acls --list --topic plain")) == ["alice"])
-    errors: list[KafkaError] = []
+    errors: list[KafkaError | None] = []
     producer = destination.producer()
     producer.produce("plain", b"refused", on_delivery=lambda error, _: errors.append(error))
     producer.flush(30)

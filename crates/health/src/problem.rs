@@ -104,6 +104,9 @@ impl fmt::Display for Problem {
             Problem::ServiceFailed { broker, service, reason } if service == "backups" => {
                 write!(f, "backups fail on broker {broker}: {reason}")
             }
+            Problem::ServiceFailed { broker, service, reason } if service == "mirrors" => {
+                write!(f, "a mirror fails on broker {broker}: {reason}")
+            }
             Problem::ServiceFailed { broker, service, reason } => {
                 write!(f, "the service {service} of broker {broker} has failed, and is restarted: {reason}")
             }

@@ -11,6 +11,8 @@ pub struct SourceLog {
     pub offsets: Range<i64>,
     /// Its response to OffsetForLeaderEpoch for the copy's last epoch. `None` if the copy has no record.
     pub epoch_end: Option<Position>,
+    /// It has another record than the copy at the copy's last offset.
+    pub has_other_record: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,5 +32,5 @@ pub fn align(copy: Position, source: &SourceLog) -> Alignment {
         Some(end) => end.epoch == copy.epoch && end.end_offset >= copy.end_offset,
         None => source.offsets.end >= copy.end_offset,
     };
-    if is_prefix { Alignment::From(copy.end_offset) } else { Alignment::Diverged }
+    if is_prefix && !source.has_other_record { Alignment::From(copy.end_offset) } else { Alignment::Diverged }
 }

@@ -26,9 +26,12 @@ fn a_copy_continues_only_while_it_is_a_prefix() {
         (at(100, -1), 0..200, None, From(100)),
         (at(100, -1), 0..50, None, Diverged),
     ] {
-        let source = SourceLog { offsets, epoch_end };
+        let source = SourceLog { offsets, epoch_end, has_other_record: false };
         assert_eq!(align(copy, &source), expected, "{copy:?} {source:?}");
     }
+    let copy = Position { end_offset: 5, epoch: 1 };
+    let restored = SourceLog { offsets: 0..5, epoch_end: Some(copy), has_other_record: true };
+    assert_eq!(align(copy, &restored), Alignment::Diverged);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 //! two clusters. Each broker's service copies the partitions that it leads, one of them also copies everything else and
 //! ends mirrors, and `operations` has what the tools do.
 
+mod contents;
 mod coordinator;
 mod copier;
 mod destination;

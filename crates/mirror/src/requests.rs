@@ -32,6 +32,13 @@ pub struct Written {
     pub high_watermark: i64,
 }
 
+impl Written {
+    /// The last offset that a fetch can get.
+    pub fn last_committed(&self) -> Option<i64> {
+        (self.high_watermark > 0).then(|| self.high_watermark - 1)
+    }
+}
+
 #[derive(Clone, Copy, Debug)]
 pub enum Bound {
     Start,

@@ -28,31 +28,40 @@ pub struct Failure {
     pub text: String,
 }
 
-/// The source's groups with their offsets in these topics.
-pub async fn read(source: &Source, settings: &Settings, topics: &[MirroredTopic]) -> Result<Groups> {
-    if topics.is_empty() {
-        return Ok(Groups::new());
-    }
-    let mut groups = read_all(source, settings).await?;
-    retain_topics(&mut groups, topics);
-    Ok(groups)
-}
-
-pub async fn read_all(source: &Source, settings: &Settings) -> Result<Groups> {
+/// The source's groups with their offsets, and why others cannot be read. A list leaves out the groups that the user may
+/// not describe, so the `known` ones are asked for by name. Their value says whether they are share groups.
+pub async fn read(
+    source: &Source,
+    settings: &Settings,
+    known: &BTreeMap<String, bool>,
+) -> Result<(Groups, Vec<String>)> {
     if settings.groups.is_empty() {
-        return Ok(Groups::new());
+        return Ok(Default::default());
     }
-    let listed = source.admin.list_groups(&GroupFilter::default()).await.map_err(Error::Source)?;
-    let wanted = listed.into_iter().filter(|group| settings.groups.matches(&group.group_id));
-    let read = wanted.map(async |group| {
-        let is_share = group.group_type.eq_ignore_ascii_case("share");
-        let offsets = offsets_of(&source.admin, &group.group_id, is_share).await.map_err(Error::Source)?;
-        Ok((
-            group.group_id,
-            Group { is_share, is_empty: group.group_state.eq_ignore_ascii_case("empty"), offsets },
-        ))
+    let group = |is_share, is_empty| Group { is_share, is_empty, offsets: BTreeMap::new() };
+    let mut groups: Groups =
+        known.iter().map(|(name, is_share)| (name.clone(), group(*is_share, true))).collect();
+    for listed in source.admin.list_groups(&GroupFilter::default()).await.map_err(Error::Source)? {
+        if settings.groups.matches(&listed.group_id) {
+            let is_share = listed.group_type.eq_ignore_ascii_case("share");
+            groups.insert(listed.group_id, group(is_share, listed.group_state.eq_ignore_ascii_case("empty")));
+        }
+    }
+    let read = groups.iter_mut().map(async |(name, group)| {
+        match offsets_of(&source.admin, name, group.is_share).await {
+            Ok(offsets) => group.offsets = offsets,
+            Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => {
+                return Ok(Some(format!(
+                    "the offsets of the group {name} cannot be read. Give the source's user Describe on it, or add it to \
+                     groups.exclude"
+                )));
+            }
+            Err(error) => return Err(Error::Source(error)),
+        }
+        Ok(None)
     });
-    stream::iter(read).buffer_unordered(REQUESTS_IN_FLIGHT).try_collect().await
+    let problems: Vec<Option<String>> = stream::iter(read).buffered(REQUESTS_IN_FLIGHT).try_collect().await?;
+    Ok((groups, problems.into_iter().flatten().collect()))
 }
 
 pub fn retain_topics(groups: &mut Groups, topics: &[MirroredTopic]) {

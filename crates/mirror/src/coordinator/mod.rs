@@ -7,14 +7,14 @@ pub mod groups;
 mod promotion;
 pub mod topics;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
 use mirror_rules::state::Phase;
 use tokio::sync::Mutex;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use crate::service::Mirror;
 use crate::{MirroredTopic, ReportLine, Result};
@@ -35,6 +35,9 @@ pub struct Coordinator {
     waiting: RefCell<BTreeMap<Phase, String>>,
     /// Held while offsets are copied, so that older ones never follow the last ones of a promotion.
     copies_offsets: Mutex<()>,
+    /// The groups that have had offsets to copy, and whether they are share groups.
+    known_groups: RefCell<BTreeMap<String, bool>>,
+    paused_since: Cell<Option<Instant>>,
 }
 
 impl Coordinator {
@@ -44,6 +47,8 @@ impl Coordinator {
             problems: RefCell::default(),
             waiting: RefCell::default(),
             copies_offsets: Mutex::default(),
+            known_groups: RefCell::default(),
+            paused_since: Cell::default(),
         }
     }
 
@@ -57,7 +62,13 @@ impl Coordinator {
         }
         line.topic_problem = problems.get(&Subject::Topics).and_then(|problems| problems.first().cloned());
         line.has_refreshed = problems.len() == 3;
-        line.waiting = self.waiting.borrow().values().next_back().cloned();
+        let has_topics = |wanted: Phase| !self.topics_in(|phase| phase == wanted).is_empty();
+        let waiting = self.waiting.borrow();
+        line.waiting = waiting.iter().rfind(|(phase, _)| has_topics(**phase)).map(|(_, why)| why.clone());
+        // A pause that is forgotten must raise the alert of a lag.
+        let since = has_topics(Phase::Paused).then(|| self.paused_since.get().unwrap_or_else(Instant::now));
+        self.paused_since.set(since);
+        line.lag_ms = since.map_or(0, |since| since.elapsed().as_millis() as i64);
     }
 
     pub async fn run(self: Rc<Self>) {
@@ -102,9 +113,7 @@ impl Coordinator {
 
     async fn copy_offsets(&self) -> Result<Vec<String>> {
         let _guard = self.copies_offsets.lock().await;
-        let mut found =
-            groups::read(&self.mirror.source()?, &self.mirror.settings, &self.topics_in(Phase::is_copying))
-                .await?;
+        let (mut found, mut problems) = self.read_groups(&self.topics_in(Phase::is_copying)).await?;
         // A topic may have been failed over meanwhile, and its groups may have moved on.
         let mut topics = self.topics_in(Phase::is_copying);
         if !found.is_empty() {
@@ -115,7 +124,26 @@ impl Coordinator {
         }
         groups::retain_topics(&mut found, &topics);
         let failures = groups::write(&self.mirror.destination, &found).await?;
-        Ok(failures.into_iter().filter(|failure| !failure.has_members).map(|failure| failure.text).collect())
+        problems
+            .extend(failures.into_iter().filter(|failure| !failure.has_members).map(|failure| failure.text));
+        Ok(problems)
+    }
+
+    /// The source's groups with their offsets in these topics, and why others cannot be read.
+    async fn read_groups(&self, topics: &[MirroredTopic]) -> Result<(groups::Groups, Vec<String>)> {
+        if topics.is_empty() {
+            return Ok(Default::default());
+        }
+        let mut known = self.known_groups.borrow().clone();
+        let (mut found, problems) =
+            groups::read(&self.mirror.source()?, &self.mirror.settings, &known).await?;
+        if problems.is_empty() {
+            known.retain(|name, _| !found[name].offsets.is_empty());
+        }
+        groups::retain_topics(&mut found, topics);
+        known.extend(found.iter().map(|(name, group)| (name.clone(), group.is_share)));
+        self.known_groups.replace(known);
+        Ok((found, problems))
     }
 
     fn has_diverged(&self, topic: &MirroredTopic) -> bool {

@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::groups::{self, Groups};
 use super::{CHECK_INTERVAL, Coordinator, Subject, topics};
+use crate::contents;
 use crate::error::refuse;
 use crate::requests::{self, Bound, all, at_leaders};
 use crate::{Error, MirroredTopic, Result};
@@ -60,7 +61,7 @@ impl Coordinator {
         let ends = self.source_ends(topics).await?;
         let began = Instant::now();
         let _guard = self.copies_offsets.lock().await;
-        let offsets = groups::read(&mirror.source()?, &mirror.settings, topics).await?;
+        let offsets = self.all_groups(topics).await?;
         self.check_consumers(&offsets).await?;
         // The last changes of configs, and topics that the operator will want to promote too.
         let problems = topics::copy(mirror).await?;
@@ -68,7 +69,7 @@ impl Coordinator {
         tokio::time::sleep_until(began + QUIET_TIME).await;
         self.check_unchanged(topics, &ends).await?;
         self.check_complete(&ends).await?;
-        let later = groups::read(&mirror.source()?, &mirror.settings, topics).await?;
+        let later = self.all_groups(topics).await?;
         if let Some((name, _)) = later.iter().find(|(name, group)| offsets.get(*name) != Some(group)) {
             refuse!("the group {name} still commits offsets in the source");
         }
@@ -79,6 +80,11 @@ impl Coordinator {
         let stopping: Vec<_> =
             topics.iter().map(|topic| (topic.id, topic.entry.to(Phase::Stopping))).collect();
         mirror.destination.change_phases(&stopping).await
+    }
+
+    async fn all_groups(&self, topics: &[MirroredTopic]) -> Result<Groups> {
+        let (groups, problems) = self.read_groups(topics).await?;
+        problems.into_iter().next().map_or(Ok(groups), |problem| Err(Error::Refused(problem)))
     }
 
     async fn source_ends(&self, topics: &[MirroredTopic]) -> Result<Ends> {
@@ -123,9 +129,22 @@ impl Coordinator {
             all(at_leaders(source, epochs, RETRY_TIME, requests::epoch_ends).await).map_err(Error::Source)?;
         let starts =
             requests::offsets_at_leaders(source, ends.keys().cloned(), Bound::Start, RETRY_TIME).await;
+        let lasts = copies.iter().filter_map(|(name, copy)| Some((name.clone(), copy.last_committed()?)));
+        let (originals, copied) = tokio::join!(
+            at_leaders(source, lasts.clone().collect(), RETRY_TIME, contents::digests),
+            at_leaders(own, lasts.collect(), RETRY_TIME, contents::digests)
+        );
+        let originals = all(originals).map_err(Error::Source)?;
+        let copied = all(copied)?;
         for (name, start) in all(starts).map_err(Error::Source)? {
             let copy = copies[&name];
-            let log = SourceLog { offsets: start..ends[&name], epoch_end: epoch_ends.get(&name).copied() };
+            let log = SourceLog {
+                offsets: start..ends[&name],
+                epoch_end: epoch_ends.get(&name).copied(),
+                has_other_record: copied
+                    .get(&name)
+                    .is_some_and(|own| contents::differ(*own, originals[&name])),
+            };
             if align(copy.position, &log) == Alignment::Diverged {
                 refuse!("{name} has records that the source has lost");
             }

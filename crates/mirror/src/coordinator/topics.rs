@@ -104,8 +104,8 @@ pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
 
 pub fn conflict(mirror: &str, topic: &str) -> String {
     format!(
-        "{topic} is not mirrored, because this cluster has a topic of that name. Delete it, add it to topics.exclude, or \
-         run: barnabas mirror follow {mirror} --topic {topic}"
+        "{topic} is not mirrored, because this cluster has a topic of that name. If it is the same topic, run \
+         `barnabas mirror follow {mirror} --topic {topic}`. Otherwise add it to topics.exclude, or delete it"
     )
 }
 

@@ -8,6 +8,7 @@ use mirror_rules::{Alignment, SourceLog, align};
 
 use super::fetcher::Fetcher;
 use super::track::{Cursor, Track};
+use crate::contents;
 use crate::requests::{self, Asked, Bound, Written};
 use crate::{Error, Result};
 
@@ -35,28 +36,37 @@ impl Fetcher {
         let source = self.source_connection().await?;
         let describe = bytes::Bytes::from(Command::Describe.encode(&[]));
         let commands = asked.keys().map(|name| (name.clone(), (-1, describe.clone()))).collect();
-        let copies = requests::run_commands(&self.own_connection().await?, &commands).await;
+        let own = self.own_connection().await?;
+        let copies = requests::run_commands(&own, &commands).await;
         let mut epochs = Asked::new();
+        let mut lasts = Asked::new();
         for (name, copy) in &copies {
             if let Ok(copy) = copy
                 && copy.position.epoch >= 0
             {
                 epochs.insert(name.clone(), (asked[name].0, copy.position.epoch));
+                lasts.extend(copy.last_committed().map(|offset| (name.clone(), (-1, offset))));
             }
         }
-        let (starts, ends, mut epoch_ends) = tokio::join!(
+        let (starts, ends, mut epoch_ends, mut originals, mut copied) = tokio::join!(
             requests::offsets(&source, asked, Bound::Start),
             requests::offsets(&source, asked, Bound::HighWatermark),
-            requests::epoch_ends(&source, &epochs)
+            requests::epoch_ends(&source, &epochs),
+            contents::digests(&source, &lasts),
+            contents::digests(&own, &lasts)
         );
         let mut found = BTreeMap::new();
         for (name, copy) in copies {
-            let mut source_log = || -> std::result::Result<SourceLog, client::Error> {
+            let mut source_log = |digest| -> std::result::Result<SourceLog, client::Error> {
                 let offsets = starts[&name].clone()?..ends[&name].clone()?;
-                Ok(SourceLog { offsets, epoch_end: epoch_ends.remove(&name).transpose()? })
+                let epoch_end = epoch_ends.remove(&name).transpose()?;
+                let original = originals.remove(&name).transpose()?.flatten();
+                Ok(SourceLog { offsets, epoch_end, has_other_record: contents::differ(digest, original) })
             };
-            let both =
-                copy.map_err(Error::from).and_then(|copy| Ok((copy, source_log().map_err(Error::Source)?)));
+            let both = copy.map_err(Error::from).and_then(|copy| {
+                let digest = copied.remove(&name).transpose()?.flatten();
+                Ok((copy, source_log(digest).map_err(Error::Source)?))
+            });
             found.insert(name, both);
         }
         Ok(found)

@@ -199,7 +199,7 @@ impl Copier {
 
     fn divergence(&self, name: &TopicPartition) -> Error {
         Error::Refused(format!(
-            "the source has lost records that are copied, as after an unclean election. To discard them and go on: \
+            "the source has lost records that are copied, as after an unclean election or a restore. To discard them and go on: \
              barnabas mirror follow {} --topic {}. To keep them, fail the topic over",
             self.mirror.name, name.topic
         ))
@@ -219,7 +219,10 @@ fn leader_in(found: &SourceTopics, track: &Track, index: i32) -> Result<SourceLe
     let Some(partition) =
         at_index.or_else(|| partitions.iter().find(|partition| partition.partition_index == index))
     else {
-        refuse!("the source's topic has only {}", text::plural(partitions.len(), "partition"));
+        refuse!(
+            "the source's topic has only {}. Add partitions there, or delete the copy",
+            text::plural(partitions.len(), "partition")
+        );
     };
     if partition.leader_id < 0 {
         return Err(Error::Source(client::Error::Broker(ErrorCode::LeaderNotAvailable, None)));

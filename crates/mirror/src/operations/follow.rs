@@ -11,6 +11,7 @@ use mirror_rules::command::Command;
 use mirror_rules::state::{Key, Phase, State, TopicEntry};
 
 use super::RETRY_TIME;
+use crate::contents;
 use crate::destination::read_state;
 use crate::error::refuse;
 use crate::requests::{self, Asked, Bound, all, at_leaders};
@@ -107,6 +108,8 @@ pub async fn discards(
             ..0 => position.end_offset.min(source_ends[&name]),
             _ => common_end(own, source.cluster(), &name, position).await?,
         };
+        let in_both = starts[&name].max(source_starts[&name])..common_end;
+        let common_end = equal_end(own, source.cluster(), &name, in_both).await?;
         let head = starts[&name]..source_starts[&name].min(common_end);
         let tail = common_end..position.end_offset;
         if !head.is_empty() || !tail.is_empty() {
@@ -143,6 +146,39 @@ async fn common_end(own: &Cluster, source: &Cluster, name: &TopicPartition, mut 
         }
         at = Position { end_offset, epoch: ours.epoch };
     }
+}
+
+/// Where the records begin to differ in a range of equal epochs. An offset that compaction has emptied counts as
+/// different in the search, which can only have more records copied again.
+async fn equal_end(
+    own: &Cluster,
+    source: &Cluster,
+    name: &TopicPartition,
+    offsets: Range<i64>,
+) -> Result<i64> {
+    let digest = async |cluster, offset| {
+        let wanted = [(name.clone(), offset)].into();
+        all(at_leaders(cluster, wanted, RETRY_TIME, contents::digests).await).map(|found| found[name])
+    };
+    let both = async |offset| -> Result<_> {
+        Ok((digest(own, offset).await?, digest(source, offset).await.map_err(Error::Source)?))
+    };
+    if offsets.is_empty() {
+        return Ok(offsets.end);
+    }
+    let (copy, original) = both(offsets.end - 1).await?;
+    if !contents::differ(copy, original) {
+        return Ok(offsets.end);
+    }
+    let mut unknown = offsets.start..offsets.end - 1;
+    while !unknown.is_empty() {
+        let middle = unknown.start.midpoint(unknown.end);
+        match both(middle).await? {
+            (Some(copy), Some(original)) if copy == original => unknown.start = middle + 1,
+            _ => unknown.end = middle,
+        }
+    }
+    Ok(unknown.end)
 }
 
 /// A group that has read a tail would skip the records that take its place.

@@ -1,6 +1,6 @@
 //! Finds out what a mirror would copy, and what it cannot.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::{ErrorCode, TopicPartition};
 use protocol::messages::DescribeUserScramCredentialsRequest;
@@ -83,7 +83,8 @@ pub async fn preflight(
             .push(format!("schemas are not copied, because the patterns leave out the topic {SCHEMAS}"));
     }
     report.check_reading(source).await;
-    let mut groups = groups::read_all(source, settings).await?;
+    let (mut groups, unreadable) = groups::read(source, settings, &BTreeMap::new()).await?;
+    report.warnings.extend(unreadable);
     groups.retain(|_, group| group.offsets.keys().any(|name| settings.wants_topic(&name.topic)));
     report.groups = groups.into_keys().collect();
     if report.groups.is_empty() && !report.topics.is_empty() && !settings.groups.is_empty() {
@@ -147,7 +148,8 @@ impl Preflight {
             Err(error) => {
                 self.lacks_acls = true;
                 self.warnings
-                    .push(format!("ACLs are not copied, because the source does not list them: {error}"));
+                    .push(format!("ACLs are not copied, because the source does not list them: {error}. Once it does, run `barnabas mirror alter` \
+                     with --delete-config acls.include"));
                 return Ok(());
             }
         };

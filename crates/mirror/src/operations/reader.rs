@@ -2,16 +2,13 @@
 
 use bytes::Bytes;
 use client::{Cluster, Connection, TopicPartition};
-use protocol::messages::FetchRequest;
-use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use records::Batches;
 
 use super::RETRY_TIME;
+use crate::contents;
 use crate::requests::{self, Asked, Results};
 
 const FETCH_BYTES_MAX: i32 = 4 << 20;
-/// The last version of Fetch that names topics.
-const VERSION_MAX: i16 = 12;
 
 pub struct Reader<'a> {
     cluster: &'a Cluster,
@@ -56,25 +53,8 @@ impl<'a> Reader<'a> {
 
 async fn fetch(connection: &Connection, asked: &Asked<i64>) -> Results<Bytes> {
     let mut results = Results::new();
-    for (name, (_, fetch_offset)) in asked {
-        let partition = FetchPartition {
-            partition: name.partition,
-            fetch_offset: *fetch_offset,
-            partition_max_bytes: FETCH_BYTES_MAX,
-            ..Default::default()
-        };
-        let topic =
-            FetchTopic { topic: (*name.topic).into(), partitions: vec![partition], ..Default::default() };
-        let request = FetchRequest { max_bytes: FETCH_BYTES_MAX, topics: vec![topic], ..Default::default() };
-        let result = connection.call_at_most(&request, VERSION_MAX).await.and_then(|response| {
-            client::Error::check(response.error_code, None)?;
-            // A broker that throttles sends no partition.
-            let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
-            let data =
-                data.ok_or_else(|| client::Error::TimedOut("a quota holds the fetch back".to_owned()))?;
-            client::Error::check(data.error_code, None).map(|()| data.records.bytes().unwrap_or_default())
-        });
-        results.insert(name.clone(), result);
+    for (name, (_, offset)) in asked {
+        results.insert(name.clone(), contents::fetch(connection, name, *offset, FETCH_BYTES_MAX).await);
     }
     results
 }

@@ -10,12 +10,11 @@ use records::Batch;
 
 use super::RETRY_TIME;
 use super::reader::Reader;
+use crate::contents::DECOMPRESSED_BYTES_MAX;
 use crate::coordinator::endings::copied_ends;
 use crate::coordinator::topics::describe;
 use crate::requests::{self, Bound, all};
 use crate::{Destination, Error, MirroredTopic, Result, Source};
-
-const DECOMPRESSED_BYTES_MAX: usize = 256 << 20;
 
 pub struct Comparison {
     pub name: TopicPartition,

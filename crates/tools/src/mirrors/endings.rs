@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
-use mirror::MirroredTopic;
 use mirror::operations::partition_ends;
+use mirror::{MirroredTopic, Settings};
 use mirror_rules::state::Phase;
 use serde_json::{Value, json};
 use text::plural;
 use tokio::time::{Instant, sleep};
 
 use super::{Call, lifecycle};
+use crate::interrupted::interrupted;
 use crate::jobs::progress_line::ProgressLine;
 use crate::output::{say, table};
 use crate::{ToolExit, units};
@@ -21,6 +22,25 @@ const STOPPING_TIME: Duration = Duration::from_secs(10);
 
 pub async fn promote(call: &Call<'_>) -> Result<(), ToolExit> {
     call.require_selection()?;
+    let exit = tokio::select! {
+        outcome = await_promotion(call) => return outcome,
+        exit = interrupted() => exit,
+    };
+    let cancel = async {
+        let topics = current(call, &call.topics()?).await?;
+        call.destination
+            .move_to(&in_phases(&topics, |phase| phase == Phase::Promoting), Phase::Mirroring)
+            .await?;
+        Ok::<_, ToolExit>(topics.iter().all(|topic| topic.entry.phase.is_copying()))
+    };
+    match tokio::time::timeout(STOPPING_TIME, cancel).await {
+        Ok(Ok(true)) => eprintln!("Nothing was promoted. The mirror goes on."),
+        _ => eprintln!("The promotion may still finish. See: barnabas mirror status {}", call.name),
+    }
+    Err(exit)
+}
+
+async fn await_promotion(call: &Call<'_>) -> Result<(), ToolExit> {
     let mut deadline = deadline(call)?;
     let mut topics = call.topics()?;
     if let Some(topic) = topics.iter().find(|topic| topic.entry.phase == Phase::Paused) {
@@ -29,6 +49,7 @@ pub async fn promote(call: &Call<'_>) -> Result<(), ToolExit> {
             topic.name
         )));
     }
+    warn_of_new_topics(call, &topics);
     let mut progress = ProgressLine::new();
     let mut reason = None;
     while topics.iter().any(|topic| topic.entry.phase.is_copying()) {
@@ -40,7 +61,7 @@ pub async fn promote(call: &Call<'_>) -> Result<(), ToolExit> {
             Ok(()) if phase == Phase::Mirroring => {
                 if let Some(problem) = missing {
                     return Err(ToolExit::error(format!(
-                        "Nothing was promoted: {problem}. To promote the other topics, name them with --topic."
+                        "Nothing was promoted: {problem}. If that concerns only some topics, name the others with --topic."
                     )));
                 }
                 let reason = reason.unwrap_or_else(|| "the source did not respond in time".to_owned());
@@ -73,12 +94,23 @@ pub async fn fail_over(call: &Call<'_>) -> Result<(), ToolExit> {
     call.require_selection()?;
     let deadline = deadline(call)?;
     let topics = call.topics()?;
+    warn_of_new_topics(call, &topics);
     if let Some(problem) = topic_problem(call).await {
         eprintln!("WARN {problem}");
     }
     let running = in_phases(&topics, |phase| phase < Phase::Stopping);
     call.destination.move_to(&running, Phase::Stopping).await?;
     finish(call, topics, deadline).await.map(drop)
+}
+
+fn warn_of_new_topics(call: &Call<'_>, topics: &[MirroredTopic]) {
+    let discovers =
+        Settings::parse(&call.mirrors.settings[call.name]).is_ok_and(|settings| settings.discovers);
+    if !discovers && !call.names_topics() && topics.iter().any(|topic| topic.entry.phase < Phase::Stopping) {
+        eprintln!(
+            "WARN the mirror has discovery.enable=false, so any newer topics and ACLs of the source are left behind"
+        );
+    }
 }
 
 fn deadline(call: &Call<'_>) -> Result<Instant, ToolExit> {

@@ -6,7 +6,7 @@ use mirror_rules::state::{Phase, Transition};
 use serde_json::json;
 use text::plural;
 
-use super::Call;
+use super::{Call, lifecycle};
 use crate::ToolExit;
 use crate::output::{say, table};
 
@@ -40,6 +40,9 @@ pub async fn run(call: &Call<'_>) -> Result<(), ToolExit> {
     all.clear();
     for name in &names {
         all.extend(adopt(call, &source, name, confirms).await?);
+    }
+    if !call.names_topics() {
+        lifecycle::set_discovery(call, true).await?;
     }
     print(&all);
     say!(

@@ -181,10 +181,13 @@ pub async fn alter(call: &Call<'_>) -> Result<(), ToolExit> {
     let mut after = current.clone();
     after.retain(|key, _| !changes.contains_key(key));
     after.extend(changes.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))));
-    checked(&after)?;
+    let settings = checked(&after)?;
+    // Such a change comes with all credentials.
+    if changes.keys().any(|key| !keys::OWN.contains(&key.as_str()) || key == BOOTSTRAP_SERVERS) {
+        Source::new(&settings)?.topics(Some(&[])).await?;
+    }
     change_settings(call, changes).await?;
     say!("Changed the mirror {0}. To see the effect: barnabas mirror status {0}", call.name);
-    let settings = Settings::parse(&after)?;
     for topic in call
         .topics()?
         .iter()

@@ -1,6 +1,6 @@
 //! Mirrors one node to another, promotes the copy, and lets the old primary follow it.
 
-use super::user::{User, wait_until};
+use super::user::{Node, User, wait_until};
 
 #[test]
 fn a_topic_and_its_group_move_to_another_cluster_and_back() {
@@ -17,7 +17,7 @@ fn a_topic_and_its_group_move_to_another_cluster_and_back() {
     user.expect(1, &format!("{create} --config topics.exlude=x"), "Did you mean topics.exclude?");
     user.expect(
         0,
-        &format!("{create} --config ssl.key.password=canary"),
+        &format!("{create} --config security.protocol=PLAINTEXT --config ssl.key.password=canary"),
         "1 topic with 1 partition, 1 group",
     );
     assert!(!user.run(0, &format!("barnabas mirror status --json {at_b}")).contains("canary"));
@@ -43,4 +43,40 @@ fn a_topic_and_its_group_move_to_another_cluster_and_back() {
     for node in nodes {
         node.stop();
     }
+}
+
+#[test]
+fn a_source_that_is_restored_from_an_older_copy_stops_the_mirror() {
+    let user = User::new();
+    let at = |node: &Node| format!("--bootstrap-server 127.0.0.1:{}", node.port);
+    let destination = user.start("barnabas server --data b");
+    let at_b = at(&destination);
+    let source = user.start("barnabas server --data a");
+    user.run(0, &format!("barnabas topics create t {0} && echo kept | barnabas produce t {0}", at(&source)));
+    source.stop();
+    user.run(0, "cp -a a older");
+
+    let source = user.start("barnabas server --data a");
+    user.run(
+        0,
+        &format!("echo lost | barnabas produce t {0} && echo lost | barnabas produce t {0}", at(&source)),
+    );
+    user.run(0, &format!("barnabas mirror create m --source 127.0.0.1:{} --topics t {at_b}", source.port));
+    wait_until(|| user.run(0, &format!("barnabas consume t {at_b}")).contains("kept\nlost\nlost\n"));
+    source.stop();
+
+    // It gives the same offsets and the same leader epoch to other records.
+    let source = user.start("barnabas server --data older");
+    user.run(0, &format!("printf 'new\\nnew\\nnew\\n' | barnabas produce t {}", at(&source)));
+    let alter = |node: &Node| format!("barnabas mirror alter m --source 127.0.0.1:{} {at_b}", node.port);
+    user.expect(1, &alter(&destination), "the mirror was created for");
+    user.run(0, &alter(&source));
+    wait_until(|| {
+        user.run(0, &format!("barnabas mirror status {at_b} || true")).contains("has lost records")
+    });
+    let follow = format!("barnabas mirror follow m --topic t --discard {at_b} | tr -s ' '");
+    user.expect(0, &follow, "t 0 1 2 not in the source");
+    wait_until(|| user.run(0, &format!("barnabas consume t {at_b}")).contains("kept\nnew\nnew\nnew\n"));
+    source.stop();
+    destination.stop();
 }

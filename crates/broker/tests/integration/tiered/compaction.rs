@@ -22,7 +22,8 @@ fn compacted_after_tiering(prepare: impl FnOnce(&mut Tiered)) -> Tiered {
 }
 
 fn first_record(test: &mut Tiered) -> i64 {
-    values(&test.fetch(0, 5000, false).records.bytes().unwrap())[0].0
+    let start = test.offset(EARLIEST);
+    values(&test.fetch(start, 5000, false).records.bytes().unwrap())[0].0
 }
 
 #[test]
