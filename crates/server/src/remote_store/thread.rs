@@ -15,6 +15,8 @@ use tokio::sync::{OnceCell, oneshot};
 
 /// The threads of crate `object-stores` have names that start like this too.
 const THREAD_NAME: &str = "store";
+/// Shards take precedence, but a busy one leaves these threads a tenth of its processor, so uploads go on.
+const NICENESS: i32 = 10;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whether a panic on the current thread only fails a call to the store.
@@ -43,6 +45,8 @@ impl RemoteStore {
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         std::thread::Builder::new().name(THREAD_NAME.to_owned()).spawn(move || {
+            // On Linux, this affects the thread and those that it starts. After an error, they keep their priority.
+            let _ = rustix::process::nice(NICENESS);
             let _ = runtime.block_on(stopped);
             runtime.shutdown_background();
         })?;
