@@ -66,6 +66,8 @@ public class Tiering {
     private Producer<String, String> producer(String transactionalId) {
         Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", servers, "batch.size", 1500, "max.block.ms", TIMEOUT_MS));
         config.put("transactional.id", transactionalId);
+        // Kafka can refuse the first batch for a new topic, accept the second, and then never take the first.
+        config.put("max.in.flight.requests.per.connection", 1);
         Producer<String, String> producer = new KafkaProducer<>(config, new StringSerializer(), new StringSerializer());
         if (transactionalId != null) producer.initTransactions();
         return producer;
