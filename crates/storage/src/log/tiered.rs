@@ -199,8 +199,18 @@ impl Log {
     }
 
     /// Removes all local records, and continues after the remote ones.
-    pub fn reset_to_tiered_start(&mut self, start: TieredStart, now_ms: i64) -> Result<()> {
+    pub fn reset_to_tiered_start(&mut self, mut start: TieredStart, now_ms: i64) -> Result<()> {
         let mut epochs = LeaderEpochs::new(start.epochs);
+        // A snapshot has only the last batch of each producer, but a producer may still retry earlier ones.
+        for (id, earlier) in self.producers.entries() {
+            let epoch = self.epochs.epoch_of(earlier.last_offset());
+            let is_same_log = epoch.is_some() && epoch == epochs.epoch_of(earlier.last_offset());
+            // The leader accepts any sequence number from a producer that has expired.
+            let age_ms = now_ms.saturating_sub(earlier.last_timestamp);
+            if is_same_log && age_ms < self.config.producer_id_expiration_ms {
+                start.producers.continue_count(id, earlier);
+            }
+        }
         epochs.truncate_from_start(start.log_start_offset);
         epochs.truncate_from_end(start.local_start_offset);
         // The epochs are synced first. With those of the old log, the new one would take the remote segments for the

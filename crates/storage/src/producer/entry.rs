@@ -132,6 +132,16 @@ impl ProducerEntry {
         Some(entry)
     }
 
+    /// Takes over what an earlier state of the same log knew. Within an epoch, a log has no gap in the sequence numbers.
+    pub(super) fn continue_count(&mut self, earlier: &ProducerEntry) {
+        let distance = (self.last_sequence().wrapping_sub(earlier.last_sequence()) & i32::MAX) as u32;
+        let offsets = self.last_offset().0 - earlier.last_offset().0;
+        if self.epoch == earlier.epoch && earlier.count > 0 && i64::from(distance) <= offsets {
+            let count = earlier.consecutive_sequences.saturating_add(distance).min(CONSECUTIVE_MAX);
+            self.consecutive_sequences = self.consecutive_sequences.max(count);
+        }
+    }
+
     /// Sets the producer epoch. If the epoch changes, the remembered batches are cleared.
     pub fn set_epoch(&mut self, epoch: ProducerEpoch) {
         if self.epoch != epoch {

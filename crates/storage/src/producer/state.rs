@@ -69,6 +69,13 @@ impl ProducerState {
         ProducerState::new(known.collect(), 0, i64::MAX)
     }
 
+    /// See `ProducerEntry::continue_count`.
+    pub(crate) fn continue_count(&mut self, id: ProducerId, earlier: &ProducerEntry) {
+        if let Some(entry) = self.producers.get_mut(&id.0) {
+            entry.continue_count(earlier);
+        }
+    }
+
     pub fn entries(&self) -> impl ExactSizeIterator<Item = (ProducerId, &ProducerEntry)> {
         self.producers.iter().map(|(id, entry)| (ProducerId(*id), entry))
     }

@@ -91,6 +91,23 @@ fn a_lagging_replica_learns_of_transactions_from_the_bucket() {
     }
 }
 
+#[test]
+fn a_replica_that_skips_uploaded_records_recognises_their_retries() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    test.produce_as(producer(7, 10, false));
+    test.produce_as(producer(7, 11, false));
+    test.stop_follower();
+    (12..19).for_each(|sequence| test.produce_as(producer(7, sequence, false)));
+    test.start_follower();
+    assert!(test.has_logged("this replica continues at offset 8"));
+    test.elect(2, &[2]);
+    test.cluster.pass(3_000);
+    for sequence in [10, 11, 16] {
+        assert_eq!(test.send_batch(producer(7, sequence, false), 0).0, ErrorCode::DuplicateSequenceNumber);
+    }
+    assert_eq!(test.send_batch(producer(7, 9, false), 0).0, ErrorCode::OutOfOrderSequenceNumber);
+}
+
 /// KAFKA-16890: overlapping segments gave a wrong log start. KAFKA-17020: a follower kept its old segments.
 #[test]
 fn leaders_that_roll_at_different_offsets_upload_overlapping_segments() {
