@@ -242,3 +242,16 @@ fn a_block_of_low_producer_ids_is_given_up() {
     cluster.commit(vec![MetadataRecord::ProducerIds(record)]);
     assert_eq!(new_id(&mut cluster), first + 1000);
 }
+
+#[test]
+fn a_follower_rejoins_a_log_whose_records_are_all_deleted() {
+    let mut test = Mirrored::new();
+    assert_eq!(test.append(0, &[batch(99, 0)]), Ok(at(100, 0)));
+    test.cluster.kill(3, false);
+    test.elect(1, &[1, 2]);
+    test.append(100, &[]).unwrap();
+    test.elect(2, &[1, 2]);
+    test.cluster.start(3);
+    test.cluster.pass(5000);
+    assert!(test.cluster.in_sync(test.topic).contains(&3), "{:#?}", test.cluster.log);
+}

@@ -35,6 +35,8 @@ impl Partition {
             Some(latest) if self.mirror.is_some() && latest < epoch && epoch <= self.replica.leader_epoch => {
                 (latest, self.log.log_end_offset())
             }
+            // All records are deleted, and their epochs with them. A follower may still have one.
+            None if self.mirror.is_some() => (epoch, self.log.log_end_offset()),
             _ => self.log.end_offset_for_epoch(epoch),
         }
     }
