@@ -17,6 +17,8 @@ use crate::{ToolExit, units};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
+/// The default of `refresh.interval.ms`, with time for the refresh and its report.
+const REFRESH_TIME: Duration = Duration::from_secs(10);
 /// What a promotion that has begun to stop its topics still gets after the timeout.
 const STOPPING_TIME: Duration = Duration::from_secs(10);
 
@@ -50,6 +52,11 @@ async fn await_promotion(call: &Call<'_>) -> Result<(), ToolExit> {
         )));
     }
     warn_of_new_topics(call, &topics);
+    // The brokers may not have noticed yet that a problem was solved just before this command.
+    let refreshed = deadline.min(Instant::now() + REFRESH_TIME);
+    while Instant::now() < refreshed && topic_problem(call).await.is_some() {
+        sleep(POLL_INTERVAL).await;
+    }
     let mut progress = ProgressLine::new();
     let mut reason = None;
     while topics.iter().any(|topic| topic.entry.phase.is_copying()) {
