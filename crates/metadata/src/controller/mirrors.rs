@@ -195,7 +195,7 @@ impl Controller {
     }
 }
 
-/// With another address, whoever may change a mirror could have its password sent to them.
+/// With another address, a user who may change a mirror could have its password sent to them.
 fn check_secrets_are_repeated(
     before: State<'_>,
     after: State<'_>,
