@@ -85,8 +85,9 @@ class Cluster:
         settings = {"group.id": group, "enable.auto.commit": False, "auto.offset.reset": "earliest"}
         return Consumer({**self.login, **settings, "enable.partition.eof": True, "session.timeout.ms": 10000})
 
-    def write(self, topic: str, count: int) -> None:
-        producer = self.producer()
+    def write(self, topic: str, count: int, producer: Producer | None = None) -> None:
+        if producer is None:
+            producer = self.producer()
         errors: list[object] = []
         for number in range(count):
             producer.produce(topic, b"%d" % number, partition=0, on_delivery=lambda error, _: errors.append(error))
@@ -381,7 +382,7 @@ def check_failover(source: Cluster, destination: Cluster, options: argparse.Name
     restart_source(source, options)
     addresses = destination.login["bootstrap.servers"]
     login = f"--source-config {destination.folder}/admin.properties"
-    source.run(f"mirror create back --source {addresses} {login} --config acls.include=")
+    source.run(f"mirror create back --source {addresses} {login} --config acls.include= --config topics.exclude=local")
     listed = source.refused(f"mirror follow back --all-topics {login}", "add --discard")
     assert re.search(r"torn +0 +3 +8 +not in the source", listed), listed
     source.run(f"mirror follow back --all-topics --discard {login}")
@@ -409,6 +410,11 @@ def main() -> None:
         until("source", lambda: source.run("topics list") is not None)
         until("destination", lambda: destination.run("cluster status"))
         prepare(source)
+        # These get the first producer ids, which the source has used too.
+        destination.run("topics create local --partitions 1")
+        early = destination.producer()
+        destination.write("local", 1, early)
+        commit(destination, "local", b"early")
         load = Load(source)
         settings = "--config replication.factor=3 --config refresh.interval.ms=1000"
         login = f"--source {source.login['bootstrap.servers']} --source-config {source.folder}/mirror.properties"
@@ -416,6 +422,8 @@ def main() -> None:
         disturb(source, destination, options)
         check_following(source, destination)
         check_promotion(source, destination, load)
+        destination.write("trimmed", 100, early)
+        assert len(destination.read("trimmed")) == 163
         check_failover(source, destination, options)
         print("mirror: passed")
     finally:

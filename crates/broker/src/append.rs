@@ -130,6 +130,11 @@ impl Shard {
         if partition.mirror.is_some() {
             return partition.refuse_while_mirrored(origin);
         }
+        if partition.was_mirrored
+            && let Some(outcome) = partition.check_old_producer(records, origin)
+        {
+            return outcome;
+        }
         let epoch = partition.replica.leader_epoch;
         let end_before = partition.log.log_end_offset();
         let now = turn.now;

@@ -65,6 +65,8 @@ pub(crate) struct Partition {
     pub is_internal: bool,
     /// Set while only a mirror may write.
     pub mirror: Option<Phase>,
+    /// The log may have batches of another cluster's producers.
+    pub was_mirrored: bool,
     pub directory: DirectoryIndex,
     pub log: ReplicaLog,
     pub replica: ReplicaState,
@@ -127,6 +129,7 @@ impl Partition {
             id,
             is_internal: is_internal(&topic),
             mirror: None,
+            was_mirrored: false,
             topic,
             directory,
             log,

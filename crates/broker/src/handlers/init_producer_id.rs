@@ -20,6 +20,8 @@ use crate::shard::{Answer, Shard, Turn};
 #[derive(Default)]
 pub(crate) struct ProducerIds {
     next: i64,
+    /// The cluster has had a mirror, and gives out no more ids below `PRODUCER_IDS_MIN`.
+    has_left_low_ids: bool,
     /// The number of unused producer ids in this shard's current block.
     left: i64,
     /// True if a new block of producer ids must be requested from the controller at the end of the turn.
@@ -37,7 +39,8 @@ impl ProducerIds {
 
     /// Gives up a block from before the cluster's first mirror, because the source may have used the same ids.
     pub fn on_image(&mut self, image: &MetadataImage) {
-        if self.left > 0 && self.next < PRODUCER_IDS_MIN && image.next_producer_id >= PRODUCER_IDS_MIN {
+        self.has_left_low_ids = image.next_producer_id >= PRODUCER_IDS_MIN;
+        if self.left > 0 && self.is_retired(ProducerId(self.next)) {
             self.left = 0;
             self.prefetch();
         }
@@ -60,6 +63,10 @@ impl coordinator::runtime::ProducerIds for ProducerIds {
         }
         self.prefetch();
         id
+    }
+
+    fn is_retired(&self, id: ProducerId) -> bool {
+        self.has_left_low_ids && id.0 < PRODUCER_IDS_MIN
     }
 }
 

@@ -318,7 +318,12 @@ fn append(
             if matches!(refusal.error, ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) {
                 counts.bytes_rejected = bytes;
             }
+            let is_unknown_producer = refusal.error == ErrorCode::UnknownProducerId;
             refusal.describe(&mut answer);
+            if is_unknown_producer && let Some(partition) = shard.partitions.at(slot) {
+                // Without this offset, Java's producer repeats the batch and never takes a new epoch.
+                answer.log_start_offset = partition.log.log_start_offset().0;
+            }
         }
     }
     shard.metrics.all_topics.add(&counts);

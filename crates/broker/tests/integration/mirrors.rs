@@ -22,7 +22,11 @@ struct Mirrored {
 impl Mirrored {
     fn new() -> Mirrored {
         let mut cluster = Cluster::new(3, 2);
-        let topic = cluster.create_topic("t", &[1, 2, 3], &[]);
+        let topic = cluster.create_topic(
+            "t",
+            &[1, 2, 3],
+            &[("message.timestamp.after.max.ms", "9223372036854775807")],
+        );
         let mut test = Mirrored { cluster, topic, leader: 1 };
         test.enter("mirroring", 10);
         test
@@ -80,6 +84,19 @@ impl Mirrored {
         produce(&mut self.cluster, client, &["own"], 1)
     }
 
+    fn abort(&mut self, producer_id: i64) -> ErrorCode {
+        let topics = vec![write_txn_markers_request::WritableTxnMarkerTopic {
+            name: "t".into(),
+            partition_indexes: vec![0],
+        }];
+        let markers =
+            vec![write_txn_markers_request::WritableTxnMarker { producer_id, topics, ..Default::default() }];
+        let client = self.cluster.connect(self.leader, 0);
+        let response = self.cluster.call(client, 1, WriteTxnMarkersRequest { markers });
+        let Response::WriteTxnMarkers(response) = response else { panic!() };
+        response.markers[0].topics[0].partitions[0].error_code.into()
+    }
+
     fn last_stable_offset(&mut self) -> i64 {
         let partitions =
             vec![list_offsets_request::ListOffsetsPartition { timestamp: -1, ..Default::default() }];
@@ -129,14 +146,8 @@ fn replicas_get_the_offsets_and_epochs_of_the_source_and_nothing_else() {
     let repeated = Command::Append { at: at(0, -1), log_start_offset: 5 };
     assert_eq!(test.run(repeated, &batch(20, 3)), Ok(at(10, 3)));
     assert_eq!(test.produce().0, ErrorCode::PolicyViolation);
-    let topics = vec![write_txn_markers_request::WritableTxnMarkerTopic {
-        name: "t".into(),
-        partition_indexes: vec![0],
-    }];
-    let markers =
-        vec![write_txn_markers_request::WritableTxnMarker { producer_id: 9, topics, ..Default::default() }];
+    assert_eq!(test.abort(9), ErrorCode::None);
     let client = test.cluster.connect(1, 0);
-    test.cluster.call(client, 1, WriteTxnMarkersRequest { markers });
     assert_eq!(test.append(5, &[]), Ok(at(10, 3)));
     for node in 1..=3 {
         assert_eq!(test.records(node, 5), "5@2 9@3");
@@ -224,6 +235,38 @@ fn discarded_records_do_not_commit_the_new_ones_at_their_offsets() {
 }
 
 #[test]
+fn a_producer_with_an_id_of_the_source_is_not_taken_for_the_sources() {
+    let idempotent = |epoch, base_sequence| {
+        build(BatchOptions {
+            leader_epoch: LeaderEpoch(1),
+            producer_id: ProducerId(7),
+            producer_epoch: ProducerEpoch(epoch),
+            base_sequence,
+            ..Default::default()
+        })
+    };
+    let mut test = Mirrored::new();
+    test.append(0, &[idempotent(1, 0)]).unwrap();
+    test.enter("stopping", 1000);
+    test.enter("stopped", 0);
+    let send = |test: &mut Mirrored, batch| {
+        let client = test.cluster.connect(test.leader, 0);
+        let result = produced(Some(test.cluster.call(client, 10, produce_request(batch, 1, 1500))));
+        (ErrorCode::from(result.error_code), result.base_offset, result.log_start_offset)
+    };
+    for (epoch, sequence) in [(0, 0), (1, 0), (1, 1)] {
+        assert_eq!(send(&mut test, idempotent(epoch, sequence)), (ErrorCode::UnknownProducerId, -1, 0));
+    }
+    // The source's epoch of that producer does not hold up the end of a transaction.
+    assert_eq!(test.abort(7), ErrorCode::None);
+    assert_eq!(send(&mut test, idempotent(2, 0)), (ErrorCode::None, 1, 0));
+    test.cluster.pass(1000);
+    test.elect(2, &[1, 2, 3]);
+    assert_eq!(send(&mut test, idempotent(2, 0)), (ErrorCode::None, 1, 0));
+    assert_eq!(send(&mut test, idempotent(2, 1)), (ErrorCode::None, 2, 0));
+}
+
+#[test]
 fn a_block_of_low_producer_ids_is_given_up() {
     let mut cluster = Cluster::new(1, 1);
     let client = cluster.connect(1, 0);
@@ -237,10 +280,10 @@ fn a_block_of_low_producer_ids_is_given_up() {
         let Response::InitProducerId(response) = cluster.call(client, 4, request) else { panic!() };
         response.producer_id
     };
-    let first = new_id(&mut cluster);
+    assert!(new_id(&mut cluster) < PRODUCER_IDS_MIN);
     let record = ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id: PRODUCER_IDS_MIN };
     cluster.commit(vec![MetadataRecord::ProducerIds(record)]);
-    assert_eq!(new_id(&mut cluster), first + 1000);
+    assert_eq!(new_id(&mut cluster), PRODUCER_IDS_MIN);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
 use protocol::messages::*;
-use protocol::records::metadata::{ConfigRecord, MetadataRecord, RemoveTopicRecord};
+use protocol::records::metadata::{ConfigRecord, MetadataRecord, ProducerIdsRecord, RemoveTopicRecord};
 use protocol::{ErrorCode, Response};
 use records::{BatchBuilder, BatchOptions};
 use types::{ProducerEpoch, ProducerId};
@@ -30,14 +30,23 @@ impl Producer {
         cluster.create_topic("__transaction_state", coordinators, &[]);
         cluster.pass(1000);
         let (coordinator, leader) = (cluster.connect(coordinators[0], 0), cluster.connect(1, 0));
+        let mut producer = Producer { cluster, coordinator, leader, id: -1, epoch: -1 };
+        producer.start();
+        producer
+    }
+
+    fn start(&mut self) {
         let request = InitProducerIdRequest {
             transactional_id: Some("id".into()),
             transaction_timeout_ms: 60_000,
             ..Default::default()
         };
-        let Response::InitProducerId(response) = cluster.call(coordinator, 5, request) else { panic!() };
+        let Response::InitProducerId(response) = self.cluster.call(self.coordinator, 5, request) else {
+            panic!()
+        };
         assert_eq!(response.error_code, 0);
-        Producer { cluster, coordinator, leader, id: response.producer_id, epoch: response.producer_epoch }
+        self.id = response.producer_id;
+        self.epoch = response.producer_epoch;
     }
 
     fn send(&mut self, version: i16, base_sequence: i32, value: &str) {
@@ -263,4 +272,26 @@ fn the_unstable_version_of_init_producer_id_must_be_enabled() {
         cluster.send(client, 6, InitProducerIdRequest { transactional_id: None, ..Default::default() });
         assert_eq!(cluster.take_reply(client).is_some(), is_enabled);
     }
+}
+
+#[test]
+fn a_former_mirror_takes_the_transactions_of_an_earlier_producer_after_its_restart() {
+    let mut producer = Producer::new(1, &[1]);
+    let next_producer_id = mirror_rules::PRODUCER_IDS_MIN;
+    let ids = ProducerIdsRecord { broker_id: -1, broker_epoch: -1, next_producer_id };
+    let entry = ConfigRecord {
+        resource_type: 4,
+        resource_name: mirror_rules::state::RESOURCE.into(),
+        name: format!("topic.{}", producer.cluster.topic_id("t")).into(),
+        value: Some(format!("stopped m {}", types::Uuid::ZERO).into()),
+    };
+    producer.cluster.commit(vec![MetadataRecord::ProducerIds(ids), MetadataRecord::Config(entry)]);
+    producer.cluster.pass(1000);
+    assert_eq!(producer.produce(12, 0, "refused"), ErrorCode::InvalidProducerEpoch);
+    producer.end(5, false);
+    producer.start();
+    assert!(producer.id >= next_producer_id);
+    assert_eq!(producer.produce(12, 0, "a"), ErrorCode::None);
+    producer.end(5, true);
+    assert_eq!(producer.read(), (2, "a".into(), vec![]));
 }

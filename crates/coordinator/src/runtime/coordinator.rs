@@ -88,6 +88,11 @@ impl Topics for NoTopics {
 pub trait ProducerIds {
     /// An id that no producer has had before. `None` if none is left; the driver then asks the controller for more.
     fn take(&mut self) -> Option<ProducerId>;
+
+    /// Whether a new producer must not get this id again, because a mirrored cluster may have used it too.
+    fn is_retired(&self, _id: ProducerId) -> bool {
+        false
+    }
 }
 
 /// A `ProducerIds` source that never has an id to give out.

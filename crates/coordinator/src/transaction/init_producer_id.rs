@@ -103,7 +103,9 @@ fn next_producer(
     // When a new producer takes over, clear `last_epoch`, so that a request from the previous producer is fenced
     // instead of being mistaken for a retry.
     let last_epoch = if continues { current.epoch } else { ProducerEpoch::NONE };
-    let producer = match current.is_epoch_exhausted() {
+    // A producer that continues keeps its id, or its retry of this request would be fenced.
+    let gives_up_id = sent.is_none() && context.producer_ids.is_retired(current.producer_id);
+    let producer = match current.is_epoch_exhausted() || gives_up_id {
         true => (take_producer_id(context)?, ProducerEpoch(0)),
         false => (current.producer_id, ProducerEpoch(current.epoch.0 + 1)),
     };

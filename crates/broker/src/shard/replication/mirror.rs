@@ -10,7 +10,7 @@ use mirror_rules::state::Phase;
 use protocol::ErrorCode;
 use records::Batches;
 use storage::{AppendError, FollowerAppended, Log, Marker};
-use types::{LeaderEpoch, Offset};
+use types::{LeaderEpoch, Offset, ProducerId};
 
 use super::truncate_follower_log::Reason;
 use crate::append::Appended;
@@ -44,12 +44,11 @@ impl Partition {
     /// The outcome of a write that does not come from the partition's mirror.
     #[cold]
     pub(crate) fn refuse_while_mirrored(&self, origin: AppendOrigin) -> Result<Appended, AppendRefused> {
-        let end = self.log.log_end_offset();
         if let AppendOrigin::Marker(marker) = origin
-            && self.log.stored.open_transactions().all(|(producer, _)| producer != marker.producer_id)
+            && !self.has_open_transaction(marker.producer_id)
         {
             // The transaction could not write here, so it needs no marker, which would take an offset of the source.
-            return Ok(Appended { end_offset: end, ..self.unchanged() });
+            return Ok(self.unchanged());
         }
         if self.mirror == Some(Phase::Stopping) {
             // Every client retries this, and the topic is about to accept it.
@@ -62,7 +61,11 @@ impl Partition {
         Err(refusal(ErrorCode::PolicyViolation, text))
     }
 
-    fn unchanged(&self) -> Appended {
+    pub(super) fn has_open_transaction(&self, id: ProducerId) -> bool {
+        self.log.stored.open_transactions().any(|(producer, _)| producer == id)
+    }
+
+    pub(super) fn unchanged(&self) -> Appended {
         Appended {
             base_offset: self.log.log_end_offset(),
             end_offset: self.log.log_end_offset(),
@@ -82,8 +85,10 @@ impl Shard {
     /// Must be called after each assignment of a partition, and when the state of the mirrors changes.
     pub(crate) fn update_mirror_phase(&mut self, slot: Slot) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
-        let phase = self.cluster.image.mirrors().read_only_phase(partition.id.topic_id);
+        let mirrors = self.cluster.image.mirrors();
+        let phase = mirrors.read_only_phase(partition.id.topic_id);
         partition.mirror = phase;
+        partition.was_mirrored = mirrors.topic(partition.id.topic_id).is_some();
         if phase.is_some_and(|phase| phase != Phase::Stopping) {
             partition.log.stored.drop_empty_epoch();
         }
@@ -243,6 +248,6 @@ fn abort_transactions(
     Ok(FollowerAppended { end_offset: log.end_offset(), bytes: 0, records: 0, rolled })
 }
 
-fn refusal(error: ErrorCode, text: String) -> AppendRefused {
+pub(super) fn refusal(error: ErrorCode, text: String) -> AppendRefused {
     AppendRefused { message: Some(text), ..error.into() }
 }

@@ -3,6 +3,7 @@
 
 pub(crate) mod balancer_copies;
 mod follow;
+mod former_mirror;
 pub(crate) mod in_sync;
 mod mirror;
 mod reset_follower_log;

@@ -598,6 +598,7 @@ impl Cluster {
     fn quorum(&mut self, node: i32, from: ActorId, message: Message) {
         let reply = match message {
             Message::AllocateProducerIds => {
+                self.next_producer_id = self.next_producer_id.max(self.image().next_producer_id);
                 let first = ProducerId(self.next_producer_id);
                 self.next_producer_id += 1000;
                 Message::ProducerIds { block: Some(ProducerIdBlock { first, count: 1000 }) }
