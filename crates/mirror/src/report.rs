@@ -26,6 +26,9 @@ pub struct ReportLine {
     /// Why a topic of the source, or its partitions or configs, are not copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic_problem: Option<String>,
+    /// What an ending may leave behind, although nothing is known to be wrong.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
     /// Why a promotion or an ending has not finished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub waiting: Option<String>,
@@ -44,6 +47,7 @@ impl ReportLine {
         self.problem = self.problem.take().or_else(|| other.problem.clone());
         self.waiting = self.waiting.take().or_else(|| other.waiting.clone());
         self.topic_problem = self.topic_problem.take().or_else(|| other.topic_problem.clone());
+        self.warning = self.warning.take().or_else(|| other.warning.clone());
         self.has_refreshed |= other.has_refreshed;
     }
 

@@ -5,12 +5,17 @@ use std::time::Duration;
 
 use client::{Admin, Committed, ErrorCode, GroupFilter, TopicPartition};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use protocol::messages::DescribeClusterRequest;
 
 use crate::requests::{self, Bound};
 use crate::{Destination, Error, MirroredTopic, Result, Settings, Source};
 
 const REQUESTS_IN_FLIGHT: usize = 16;
 const RETRY_TIME: Duration = Duration::from_secs(2);
+/// In a set of authorized operations.
+const DESCRIBE_BIT: i32 = 1 << 8;
+/// No group has this name, so only a user who may describe all groups may describe it.
+const PROBE_GROUP: &str = "barnabas-mirror-probe";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Group {
@@ -62,6 +67,33 @@ pub async fn read(
     });
     let problems: Vec<Option<String>> = stream::iter(read).buffered(REQUESTS_IN_FLIGHT).try_collect().await?;
     Ok((groups, problems.into_iter().flatten().collect()))
+}
+
+/// A warning if the source may have groups that it neither lists nor describes for this user.
+pub async fn hidden(source: &Source, settings: &Settings) -> Result<Option<String>> {
+    if settings.groups.is_empty() {
+        return Ok(None);
+    }
+    let request =
+        DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+    let lists_all = match source.admin.call(&request).await {
+        Ok(response) => response.cluster_authorized_operations & DESCRIBE_BIT != 0,
+        Err(error) if error.is_retriable() => return Err(Error::Source(error)),
+        // A source before Kafka 2.8 lacks this request.
+        Err(_) => false,
+    };
+    if lists_all {
+        return Ok(None);
+    }
+    match offsets_of(&source.admin, PROBE_GROUP, false).await {
+        Ok(_) => Ok(None),
+        Err(error) if error.code() == Some(ErrorCode::GroupAuthorizationFailed) => Ok(Some(
+            "the source's user may not see all groups, and the offsets of hidden ones are not copied. With Describe on the \
+             source's cluster, the mirror names them"
+                .to_owned(),
+        )),
+        Err(error) => Err(Error::Source(error)),
+    }
 }
 
 pub fn retain_topics(groups: &mut Groups, topics: &[MirroredTopic]) {

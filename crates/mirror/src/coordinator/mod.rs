@@ -37,6 +37,8 @@ pub struct Coordinator {
     copies_offsets: Mutex<()>,
     /// The groups that have had offsets to copy, and whether they are share groups.
     known_groups: RefCell<BTreeMap<String, bool>>,
+    /// The result of `groups::hidden`. The source logs each refusal, so it is asked only once, and for a promotion.
+    hidden_groups: RefCell<Option<Option<String>>>,
     paused_since: Cell<Option<Instant>>,
 }
 
@@ -48,6 +50,7 @@ impl Coordinator {
             waiting: RefCell::default(),
             copies_offsets: Mutex::default(),
             known_groups: RefCell::default(),
+            hidden_groups: RefCell::default(),
             paused_since: Cell::default(),
         }
     }
@@ -61,6 +64,7 @@ impl Coordinator {
             line.add_problem(problem);
         }
         line.topic_problem = problems.get(&Subject::Topics).and_then(|problems| problems.first().cloned());
+        line.warning = self.hidden_groups.borrow().clone().flatten();
         line.has_refreshed = problems.len() == 3;
         let has_topics = |wanted: Phase| !self.topics_in(|phase| phase == wanted).is_empty();
         let waiting = self.waiting.borrow();
@@ -133,6 +137,10 @@ impl Coordinator {
     async fn read_groups(&self, topics: &[MirroredTopic]) -> Result<(groups::Groups, Vec<String>)> {
         if topics.is_empty() {
             return Ok(Default::default());
+        }
+        if self.hidden_groups.borrow().is_none() {
+            let warning = groups::hidden(&self.mirror.source()?, &self.mirror.settings).await?;
+            self.hidden_groups.replace(Some(warning));
         }
         let mut known = self.known_groups.borrow().clone();
         let (mut found, problems) =

@@ -61,6 +61,8 @@ impl Coordinator {
         let ends = self.source_ends(topics).await?;
         let began = Instant::now();
         let _guard = self.copies_offsets.lock().await;
+        let warning = groups::hidden(&mirror.source()?, &mirror.settings).await?;
+        self.hidden_groups.replace(Some(warning));
         let offsets = self.all_groups(topics).await?;
         self.check_consumers(&offsets).await?;
         // The last changes of configs, and topics that the operator will want to promote too.

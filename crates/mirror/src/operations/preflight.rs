@@ -87,12 +87,7 @@ pub async fn preflight(
     report.warnings.extend(unreadable);
     groups.retain(|_, group| group.offsets.keys().any(|name| settings.wants_topic(&name.topic)));
     report.groups = groups.into_keys().collect();
-    if report.groups.is_empty() && !report.topics.is_empty() && !settings.groups.is_empty() {
-        report.warnings.push(
-            "no group has offsets in these topics. If some do, the source's user needs Describe on them"
-                .to_owned(),
-        );
-    }
+    report.warnings.extend(groups::hidden(source, settings).await?);
     report.check_acls(destination, source, settings).await?;
     report.check_users(destination, source).await;
     Ok(report)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use mirror::operations::partition_ends;
-use mirror::{MirroredTopic, Settings};
+use mirror::{MirroredTopic, ReportLine, Settings};
 use mirror_rules::state::Phase;
 use serde_json::{Value, json};
 use text::plural;
@@ -82,7 +82,7 @@ async fn await_promotion(call: &Call<'_>) -> Result<(), ToolExit> {
             Err(error) => return Err(error.into()),
         }
         sleep(POLL_INTERVAL).await;
-        reason = waiting(call).await.or(reason);
+        reason = reported(call, |line| line.waiting).await.or(reason);
         progress.show("", reason.as_deref());
         topics = current(call, &topics).await?;
     }
@@ -147,13 +147,12 @@ async fn topic_problem(call: &Call<'_>) -> Option<String> {
     if call.names_topics() {
         return None;
     }
-    let lines = call.destination.reports().await.ok()?;
-    lines.into_iter().filter(|line| line.mirror == call.name).find_map(|line| line.topic_problem)
+    reported(call, |line| line.topic_problem).await
 }
 
-async fn waiting(call: &Call<'_>) -> Option<String> {
+async fn reported(call: &Call<'_>, field: impl Fn(ReportLine) -> Option<String>) -> Option<String> {
     let lines = call.destination.reports().await.ok()?;
-    lines.into_iter().filter(|line| line.mirror == call.name).find_map(|line| line.waiting)
+    lines.into_iter().filter(|line| line.mirror == call.name).find_map(field)
 }
 
 /// Waits until the topics are stopped, and prints where they ended.
@@ -169,7 +168,7 @@ async fn finish(
         if topic.entry.phase == Phase::Paused {
             return Err(ToolExit::error(format!("{} was paused meanwhile.", topic.name)));
         }
-        let reason = waiting(call).await;
+        let reason = reported(call, |line| line.waiting).await;
         if Instant::now() >= deadline {
             return Err(ToolExit::error(format!(
                 "{} accepts no producers yet: {}. The brokers keep trying. Repeat the command to wait for them.",
@@ -184,6 +183,9 @@ async fn finish(
         topics.iter().all(|topic| state.read_only_phase(topic.id).is_none())
     };
     call.destination.await_brokers(is_stopped).await;
+    if let Some(warning) = reported(call, |line| line.warning).await {
+        eprintln!("WARN {warning}");
+    }
     if !call.names_topics() {
         lifecycle::set_discovery(call, false).await?;
     }

@@ -1,6 +1,7 @@
 //! Mirrors one node to another, promotes the copy, and lets the old primary follow it.
 
-use super::user::{Node, User, wait_until};
+use super::http::Http;
+use super::user::{Node, User, unused_ports, wait_until};
 
 #[test]
 fn a_topic_and_its_group_move_to_another_cluster_and_back() {
@@ -77,6 +78,59 @@ fn a_source_that_is_restored_from_an_older_copy_stops_the_mirror() {
     let follow = format!("barnabas mirror follow m --topic t --discard {at_b} | tr -s ' '");
     user.expect(0, &follow, "t 0 1 2 not in the source");
     wait_until(|| user.run(0, &format!("barnabas consume t {at_b}")).contains("kept\nnew\nnew\nnew\n"));
+    source.stop();
+    destination.stop();
+}
+
+#[test]
+fn pauses_hidden_groups_and_interrupted_promotions_are_reported() {
+    let user = User::new();
+    let port = unused_ports();
+    user.run(0, &format!("barnabas secure --host localhost --port {port} --folder c"));
+    let source = user.launch("barnabas server c/node-1.properties", 1);
+    let metrics = format!("127.0.0.1:{}", unused_ports());
+    let destination =
+        user.start(&format!("env BARNABAS_METRICS_LISTENER={metrics} barnabas server --data b"));
+    let at_b = format!("--bootstrap-server 127.0.0.1:{}", destination.port);
+    wait_until(|| user.read("1.out").contains("is ready"));
+    user.run(0, "barnabas profiles set admin --from-file c/admin.properties");
+    let as_admin = |line: &str| user.run(0, &format!("{line} --profile admin"));
+    as_admin("echo secret | barnabas users add reader");
+    as_admin("barnabas topics create t");
+    as_admin("barnabas groups reset g --topic t --to-offset 0 --execute");
+    as_admin("barnabas acls allow reader --topic t --operation Read --operation DescribeConfigs");
+    user.run(0, "echo secret | barnabas profiles set reader --from-file c/admin.properties --user reader --share-login");
+
+    let login = "--source-config .config/barnabas/profiles/reader.properties";
+    let create = format!("barnabas mirror create m --source localhost:{port} {login} {at_b}");
+    user.expect(0, &create, "may not see all groups");
+    user.run(0, &format!("barnabas mirror pause m {at_b}"));
+    wait_until(|| {
+        let text = Http::default().get(&format!("http://{metrics}/metrics"));
+        let lag = text.lines().find(|line| line.starts_with("barnabas_mirror_lag_seconds"));
+        lag.is_some_and(|line| line.rsplit(' ').next().unwrap().parse::<f64>().unwrap() > 1.5)
+    });
+    user.run(0, &format!("barnabas mirror resume m {at_b}"));
+
+    as_admin("barnabas acls allow reader --cluster --operation Describe");
+    let promote = format!("barnabas mirror promote m --all-topics {at_b}");
+    user.expect(1, &format!("{promote} --timeout 4s"), "the group g cannot be read");
+
+    let status = format!("barnabas mirror status --json {at_b}");
+    let is_promoting = format!("until {status} | grep -q promoting; do sleep 0.05; done");
+    user.expect(
+        130,
+        &format!("set -m; {promote} & {is_promoting}; kill -INT $!; wait $!"),
+        "Nothing was promoted. The mirror goes on.",
+    );
+    assert!(!user.run(0, &format!("{status} || true")).contains("promoting"));
+
+    as_admin("barnabas acls allow reader --group g --operation Describe");
+    as_admin(
+        "barnabas kafka-acls --remove --force --allow-principal User:reader --cluster --operation Describe",
+    );
+    user.expect(0, &promote, "may not see all groups");
+    user.expect(0, &format!("barnabas groups describe g {at_b} | tr -s ' '"), "g t 0 0 0 0");
     source.stop();
     destination.stop();
 }
