@@ -327,7 +327,11 @@ impl FaultInjector {
     fn jump(&mut self, cluster: &mut Cluster, node: usize) -> Result<Active> {
         let length = self.length();
         let most = [500, 10_000, 3_600_000][self.random.below(3) as usize];
-        let offset = self.random.below(2 * most + 1) as i64 - most as i64;
+        let mut offset = self.random.below(2 * most + 1) as i64 - most as i64;
+        if cluster.store().is_ok() {
+            // A marker with a future timestamp holds up local retention, for which a tiered run waits at its end.
+            offset = offset.min(60_000);
+        }
         cluster.node(node)?.set_clock(offset)?;
         let text = format!("clock off by {offset} ms");
         Ok(self.active(cluster, (Kind::Clock, node), length, &text, Undo::SetClock))
