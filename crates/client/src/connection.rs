@@ -6,6 +6,7 @@ pub(crate) mod encryption;
 mod frames;
 mod login;
 mod opening;
+mod output;
 #[cfg(test)]
 mod security_tests;
 mod tasks;
@@ -213,7 +214,7 @@ impl Connection {
         request: &R,
         version: i16,
     ) -> Result<impl Future<Output = Result<(), Error>> + Send + use<R>, Error> {
-        let frame = frames::encode(&self.inner.shared.endpoint.client_id, request, version)?;
+        let frame = frames::encode_pieces(&self.inner.shared.endpoint.client_id, request, version)?;
         let (sender, written) = oneshot::channel();
         self.inner.send(Outgoing { frame, reply: Reply::None(sender) })?;
         let (inner, time_limit) = (Arc::clone(&self.inner), self.request_timeout());
@@ -248,7 +249,7 @@ impl Inner {
         version: i16,
         time_limit: Duration,
     ) -> Result<oneshot::Receiver<Bytes>, Error> {
-        let frame = frames::encode(&self.shared.endpoint.client_id, request, version)?;
+        let frame = frames::encode_pieces(&self.shared.endpoint.client_id, request, version)?;
         let (outgoing, answer) = Outgoing::answered(frame, time_limit);
         self.send(outgoing).map(|()| answer)
     }

@@ -3,7 +3,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
-use protocol::{ApiRequest, Message, Reader, RequestHeader, ResponseHeader, Str, Writer};
+use protocol::{ApiRequest, Chunk, EncodeError, Message, Reader, RequestHeader, ResponseHeader, Str, Writer};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::Error;
@@ -16,6 +16,19 @@ pub enum ReadError {
 
 /// The request with its header, without the size in front.
 pub fn encode<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Bytes, Error> {
+    Ok(write(client_id, request, version)?.into_bytes()?)
+}
+
+/// Like `encode`, but large batches are pieces of their own and are not copied.
+pub fn encode_pieces<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Vec<Bytes>, Error> {
+    let piece = |chunk| match chunk {
+        Chunk::Bytes(bytes) => Ok(bytes),
+        Chunk::File(_) => Err(EncodeError::FileSlice.into()),
+    };
+    write(client_id, request, version)?.finish().into_iter().map(piece).collect()
+}
+
+fn write<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Writer, Error> {
     let mut writer = Writer::new();
     let header = RequestHeader {
         api_key: R::KEY.code(),
@@ -27,7 +40,7 @@ pub fn encode<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Resu
     };
     header.encode(&mut writer)?;
     request.encode(&mut writer, version)?;
-    Ok(writer.into_bytes()?)
+    Ok(writer)
 }
 
 pub fn decode<R: ApiRequest>(frame: Bytes, version: i16) -> Result<R::Response, Error> {
@@ -40,10 +53,13 @@ pub async fn read(socket: &mut (impl AsyncRead + Unpin), bytes_max: usize) -> Re
     let claimed = socket.read_i32().await.map_err(ReadError::Io)?;
     let size = usize::try_from(claimed).ok().filter(|size| *size <= bytes_max);
     let size = size.ok_or(ReadError::Size(claimed.to_be_bytes()))?;
-    // Do not trust the size that the response claims to have. Allocate only a little more than has actually arrived.
+    // Do not trust the size that the response claims to have. Allocate in proportion to what has arrived, in
+    // few steps, because each one copies.
     let mut frame = BytesMut::with_capacity(size.min(1 << 20));
     while frame.len() < size {
-        frame.reserve((size - frame.len()).min(1 << 20));
+        if frame.len() == frame.capacity() {
+            frame.reserve((size - frame.len()).min(frame.len().saturating_mul(15)));
+        }
         let missing = (size - frame.len()) as u64;
         if (&mut *socket).take(missing).read_buf(&mut frame).await.map_err(ReadError::Io)? == 0 {
             return Err(ReadError::Io(io::ErrorKind::UnexpectedEof.into()));

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use protocol::ErrorCode;
 use protocol::messages::ApiVersionsResponse;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout};
 use super::frames;
 use super::login::{self, RoundTrip};
 use super::opening::{Endpoint, Socket};
+use super::output::Output;
 use crate::Error;
 use crate::throttle::Throttle;
 
@@ -26,7 +27,7 @@ const RESPONSE_TIME_MIN: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub struct Outgoing {
-    pub frame: Bytes,
+    pub frame: Vec<Bytes>,
     pub reply: Reply,
 }
 
@@ -48,7 +49,7 @@ pub struct PendingResponse {
 
 impl Outgoing {
     /// A request that has a response, and the channel on which the response will arrive.
-    pub fn answered(frame: Bytes, time_limit: Duration) -> (Outgoing, oneshot::Receiver<Bytes>) {
+    pub fn answered(frame: Vec<Bytes>, time_limit: Duration) -> (Outgoing, oneshot::Receiver<Bytes>) {
         let (reply, answer) = oneshot::channel();
         let pending = PendingResponse { reply, until: Instant::now() + time_limit, time_limit };
         (Outgoing { frame, reply: Reply::PendingResponse(pending) }, answer)
@@ -104,7 +105,7 @@ impl Tasks {
         let Tasks { shared, waiting, queue, next_login, frame_bytes_max } = self;
         let read = read(reading, Arc::clone(&shared), Arc::clone(&waiting), frame_bytes_max);
         let writer =
-            Writer { socket: writing, shared, waiting, buffer: BytesMut::new(), unanswered: Vec::new() };
+            Writer { socket: writing, shared, waiting, output: Output::default(), unanswered: Vec::new() };
         [tokio::spawn(writer.run(queue, next_login)).abort_handle(), tokio::spawn(read).abort_handle()]
     }
 }
@@ -113,8 +114,8 @@ struct Writer<W> {
     socket: W,
     shared: Arc<Shared>,
     waiting: Arc<PendingResponses>,
-    buffer: BytesMut,
-    /// The requests in `buffer` that have no response.
+    output: Output,
+    /// The requests in `output` that have no response.
     unanswered: Vec<oneshot::Sender<()>>,
 }
 
@@ -156,7 +157,7 @@ impl<W: AsyncWrite + Unpin + Send> Writer<W> {
         queue: &mut mpsc::UnboundedReceiver<Outgoing>,
     ) -> Result<(), Error> {
         self.add(first)?;
-        while self.buffer.len() < 1 << 20
+        while self.output.size() < 1 << 20
             && let Ok(next) = queue.try_recv()
         {
             self.add(next)?;
@@ -172,15 +173,13 @@ impl<W: AsyncWrite + Unpin + Send> Writer<W> {
             // would be lost silently.
             _ => return Err(self.shared.ending()),
         }
-        self.buffer.extend_from_slice(&(frame.len() as u32).to_be_bytes());
-        self.buffer.extend_from_slice(&frame);
+        self.output.push_frame(frame);
         Ok(())
     }
 
     async fn write(&mut self) -> Result<(), Error> {
-        self.socket.write_all(&self.buffer).await.map_err(|_| self.shared.ending())?;
+        self.output.write_to(&mut self.socket).await.map_err(|_| self.shared.ending())?;
         self.socket.flush().await.map_err(|_| self.shared.ending())?;
-        self.buffer.clear();
         for written in self.unanswered.drain(..) {
             let _ = written.send(());
         }
@@ -191,7 +190,7 @@ impl<W: AsyncWrite + Unpin + Send> Writer<W> {
 impl<W: AsyncWrite + Unpin + Send> RoundTrip for Writer<W> {
     /// Has no timer of its own. If the response is overdue, the request that waits for the login closes the connection.
     async fn round_trip(&mut self, request: Bytes) -> Result<Bytes, Error> {
-        let (outgoing, answer) = Outgoing::answered(request, self.shared.endpoint.request_timeout);
+        let (outgoing, answer) = Outgoing::answered(vec![request], self.shared.endpoint.request_timeout);
         self.add(outgoing)?;
         self.write().await?;
         answer.await.map_err(|_| self.shared.ending())
