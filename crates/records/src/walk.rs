@@ -242,6 +242,14 @@ impl ByteSource for StreamSource<'_> {
 
 impl RecordSource for StreamSource<'_> {
     fn walk_record(&mut self) -> Result<RecordSummary, RecordError> {
+        // Most records lie within one piece.
+        let unread = self.decompressor.piece().get(self.used..).unwrap_or_default();
+        if let Some((summary, rest)) = read_plain_record(unread) {
+            let size = unread.len() - rest.len();
+            self.used += size;
+            self.position += size as u64;
+            return Ok(summary);
+        }
         let size = record_size(self)?;
         let start = self.position;
         let summary = walk_body(self)?;

@@ -7,7 +7,7 @@ use std::io;
 use lz4::block::{self, CompressionMode};
 
 use super::xxhash::xxh32;
-use super::{CompressionError, first_bytes};
+use super::{Buffer, CompressionError};
 
 const MAGIC: [u8; 4] = [0x04, 0x22, 0x4d, 0x18];
 const VERSION: u8 = 0x40;
@@ -91,7 +91,7 @@ impl<'a> Reader<'a> {
 
     /// Decompresses the next block into the start of `buffer`. Returns the decompressed size, or 0 if no blocks are
     /// left.
-    pub fn next_block(&mut self, buffer: &mut Vec<u8>) -> Result<usize, CompressionError> {
+    pub fn next_block(&mut self, buffer: &mut Buffer) -> Result<usize, CompressionError> {
         let mut filled = 0;
         while filled == 0 && !self.finished {
             let word = u32::from_le_bytes(self.array()?);
@@ -114,15 +114,15 @@ impl<'a> Reader<'a> {
         Ok(filled)
     }
 
-    fn expand(&self, block: &[u8], stored: bool, buffer: &mut Vec<u8>) -> Result<usize, CompressionError> {
+    fn expand(&self, block: &[u8], stored: bool, buffer: &mut Buffer) -> Result<usize, CompressionError> {
         if stored {
-            first_bytes(buffer, block.len()).copy_from_slice(block);
+            buffer.first_bytes(block.len()).copy_from_slice(block);
             return Ok(block.len());
         }
         // One compressed byte expands to at most 255 bytes. Use that to limit the allocation for a small block,
         // regardless of the block size claimed by the header.
         let size_max = self.block_size_max.min(block.len().saturating_mul(255));
-        block::decompress_to_buffer(block, Some(size_max as i32), first_bytes(buffer, size_max))
+        block::decompress_to_buffer(block, Some(size_max as i32), buffer.first_bytes(size_max))
             .map_err(|_| CompressionError::Corrupt("lz4: corrupt block"))
     }
 
@@ -154,4 +154,33 @@ fn check_descriptor(flags: u8, block: u8) -> Result<(), &'static str> {
         return Err("lz4: Block size value must be between 4 and 7");
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::compression::{Codec, decompress};
+
+    /// A match at distance 0 copies bytes onto themselves. In Java's library that has revealed a reused buffer.
+    #[test]
+    fn no_block_shows_the_bytes_of_an_earlier_batch() {
+        let mut secret = Vec::new();
+        compress(&[b's'; 60_000], FAST_LEVEL, &mut secret).unwrap();
+        let header = &secret[..7];
+        for length in [0, 5, 14, 15 + 40, 15 + 254] {
+            let lengths = if length < 15 {
+                vec![0x10 | length as u8, b'a', 0, 0]
+            } else {
+                vec![0x1f, b'a', 0, 0, (length - 15) as u8]
+            };
+            for literals in [12, 200] {
+                let end = if literals < 15 { vec![literals << 4] } else { vec![0xf0, literals - 15] };
+                let block = [&lengths[..], &end, &vec![b'b'; literals.into()]].concat();
+                let frame = [header, &(block.len() as u32).to_le_bytes(), &block, &[0; 4]].concat();
+                decompress(Codec::Lz4, &secret, usize::MAX).unwrap();
+                let output = decompress(Codec::Lz4, &frame, usize::MAX).unwrap();
+                assert!(!output.contains(&b's'), "{length}, {literals}: {output:?}");
+            }
+        }
+    }
 }

@@ -3,6 +3,7 @@
 //! A length stored in the compressed data is never trusted for allocating memory. The output buffer grows as data is
 //! actually decompressed, and decompression fails when the output exceeds the caller's limit.
 
+mod buffer;
 mod gzip;
 mod lz4;
 mod snappy;
@@ -12,6 +13,8 @@ mod zstd_frame;
 
 use std::fmt;
 use std::str::FromStr;
+
+use buffer::Buffer;
 
 /// The codec of a batch's records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -166,8 +169,7 @@ pub fn decompress(codec: Codec, input: &[u8], bytes_max: usize) -> Result<Vec<u8
 pub struct Decompressor<'a> {
     codec: Codec,
     reader: CodecReader<'a>,
-    /// The output buffer. It grows to the size of the largest piece and is not cleared between pieces.
-    buffer: Vec<u8>,
+    buffer: Buffer,
     filled: usize,
     bytes_max: usize,
     left: usize,
@@ -181,8 +183,10 @@ enum CodecReader<'a> {
     Zstd(zstd::Reader<'a>),
 }
 
-/// How many decompressed bytes to read from the gzip and zstd decoders at a time, as in Kafka's Java code.
-const PIECE_SIZE: usize = 16 * 1024;
+/// How many decompressed bytes to read from the gzip decoder at a time, as in Kafka's Java code.
+const GZIP_PIECE_SIZE: usize = 16 << 10;
+/// One block. A frame that states its size and fits is decompressed without a copy through the window.
+const ZSTD_PIECE_SIZE: usize = 128 << 10;
 
 impl<'a> Decompressor<'a> {
     pub fn new(codec: Codec, input: &'a [u8], bytes_max: usize) -> Result<Self, CompressionError> {
@@ -194,13 +198,13 @@ impl<'a> Decompressor<'a> {
             Codec::Lz4 => CodecReader::Lz4(lz4::Reader::new(input)?),
             Codec::Zstd => CodecReader::Zstd(zstd::Reader::new(input).map_err(failed)?),
         };
-        Ok(Decompressor { codec, reader, buffer: Vec::new(), filled: 0, bytes_max, left: bytes_max })
+        Ok(Decompressor { codec, reader, buffer: Buffer::take(), filled: 0, bytes_max, left: bytes_max })
     }
 
     /// Returns the bytes that the last call to `advance` decompressed. Empty before the first call and at the end of
     /// the input.
     pub fn piece(&self) -> &[u8] {
-        self.buffer.get(..self.filled).unwrap_or_default()
+        self.buffer.bytes().get(..self.filled).unwrap_or_default()
     }
 
     /// Decompresses the next piece.
@@ -222,25 +226,17 @@ impl<'a> Decompressor<'a> {
             CodecReader::None(rest) => {
                 let (piece, behind) = rest.split_at(rest.len().min(limit));
                 *rest = behind;
-                first_bytes(buffer, piece.len()).copy_from_slice(piece);
+                buffer.first_bytes(piece.len()).copy_from_slice(piece);
                 Ok(piece.len())
             }
             CodecReader::Gzip(reader) => {
-                reader.read(first_bytes(buffer, PIECE_SIZE.min(limit))).map_err(failed)
+                reader.read(buffer.first_bytes(GZIP_PIECE_SIZE.min(limit))).map_err(failed)
             }
             CodecReader::Zstd(reader) => {
-                reader.read(first_bytes(buffer, PIECE_SIZE.min(limit))).map_err(failed)
+                reader.read(buffer.first_bytes(ZSTD_PIECE_SIZE.min(limit))).map_err(failed)
             }
             CodecReader::Snappy(reader) => reader.next_block(buffer, self.left, self.bytes_max),
             CodecReader::Lz4(reader) => reader.next_block(buffer),
         }
     }
-}
-
-/// The first `size` bytes of `buffer`, which grows if it is too short.
-fn first_bytes(buffer: &mut Vec<u8>, size: usize) -> &mut [u8] {
-    if buffer.len() < size {
-        buffer.resize(size, 0);
-    }
-    buffer.get_mut(..size).unwrap_or_default()
 }

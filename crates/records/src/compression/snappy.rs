@@ -1,7 +1,7 @@
 //! The Snappy codec. It supports Java's xerial framing with blocks of 32 KiB, as well as the unframed format that some
 //! other clients send.
 
-use super::{CompressionError, first_bytes};
+use super::{Buffer, CompressionError};
 
 const MAGIC: &[u8; 8] = b"\x82SNAPPY\0";
 const HEADER_SIZE: usize = 16;
@@ -46,7 +46,7 @@ impl<'a> Reader<'a> {
     /// left.
     pub fn next_block(
         &mut self,
-        buffer: &mut Vec<u8>,
+        buffer: &mut Buffer,
         left: usize,
         bytes_max: usize,
     ) -> Result<usize, CompressionError> {
@@ -58,7 +58,7 @@ impl<'a> Reader<'a> {
             if size > block.len().saturating_mul(EXPANSION_MAX) {
                 return Err(CORRUPT);
             }
-            self.decoder.decompress(block, first_bytes(buffer, size)).map_err(|_| CORRUPT)?;
+            self.decoder.decompress(block, buffer.first_bytes(size)).map_err(|_| CORRUPT)?;
             if size > 0 {
                 return Ok(size);
             }

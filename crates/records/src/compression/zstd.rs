@@ -1,9 +1,10 @@
 //! Zstandard compression. Data is compressed in a single call, so that the zstd frame header includes the content size
 //! and declares a window no larger than the content.
 
+use std::cell::Cell;
 use std::io::{self, Read};
 
-use zstd::stream::read::Decoder;
+use zstd::stream::raw::{DParameter, Decoder, Operation};
 
 use super::zstd_frame::frame_sizes;
 
@@ -14,13 +15,22 @@ const WINDOW_LOG_MAX: u32 = 27;
 /// levels up to 19.
 const SMALL_WINDOW: u64 = 8 << 20;
 
+thread_local! {
+    /// A new decoder costs more than a small batch does.
+    static SPARE: Cell<Option<Decoder<'static>>> = const { Cell::new(None) };
+}
+
 pub fn compress(input: &[u8], level: i32, out: &mut Vec<u8>) -> io::Result<()> {
     out.extend_from_slice(&zstd::bulk::compress(input, level)?);
     Ok(())
 }
 
 pub enum Reader<'a> {
-    Streaming(Decoder<'static, &'a [u8]>),
+    Streaming {
+        decoder: ReusedDecoder,
+        rest: &'a [u8],
+        is_frame_complete: bool,
+    },
     /// The entire decompressed content. It is decompressed in one call when it is smaller than the window that the zstd
     /// frame declares.
     Whole(io::Cursor<Vec<u8>>),
@@ -39,18 +49,55 @@ impl<'a> Reader<'a> {
             let capacity = usize::try_from(sizes.content_max).unwrap_or(usize::MAX);
             return Ok(Reader::Whole(io::Cursor::new(zstd::bulk::decompress(input, capacity)?)));
         }
-        let mut decoder = Decoder::with_buffer(input)?;
         // The sizes of an incomplete frame are unknown, so it is allowed only a small window. This does no harm,
         // because decompressing such a frame fails with any window size.
-        let is_whole = sizes.is_some();
-        decoder.window_log_max(if is_whole { WINDOW_LOG_MAX } else { SMALL_WINDOW.ilog2() })?;
-        Ok(Reader::Streaming(decoder))
+        let decoder = ReusedDecoder::take(sizes.is_some_and(|sizes| sizes.window > SMALL_WINDOW))?;
+        Ok(Reader::Streaming { decoder, rest: input, is_frame_complete: false })
     }
 
     pub fn read(&mut self, piece: &mut [u8]) -> io::Result<usize> {
-        match self {
-            Reader::Streaming(decoder) => decoder.read(piece),
-            Reader::Whole(content) => content.read(piece),
+        let (decoder, rest, is_frame_complete) = match self {
+            Reader::Streaming { decoder, rest, is_frame_complete } => (decoder, rest, is_frame_complete),
+            Reader::Whole(content) => return content.read(piece),
+        };
+        let decoder = decoder.decoder.as_mut().expect("only the drop takes the decoder");
+        while !(rest.is_empty() && *is_frame_complete) {
+            let status = decoder.run_on_buffers(rest, piece)?;
+            *rest = rest.get(status.bytes_read..).unwrap_or_default();
+            *is_frame_complete = status.remaining == 0;
+            if status.bytes_written > 0 {
+                return Ok(status.bytes_written);
+            }
+            if status.bytes_read == 0 {
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "incomplete frame"));
+            }
+        }
+        Ok(0)
+    }
+}
+
+/// The thread's decoder. It is given back unless it has allocated a large window.
+pub struct ReusedDecoder {
+    decoder: Option<Decoder<'static>>,
+    has_large_window: bool,
+}
+
+impl ReusedDecoder {
+    fn take(has_large_window: bool) -> io::Result<ReusedDecoder> {
+        let mut decoder = SPARE.try_with(Cell::take).ok().flatten().map_or_else(Decoder::new, Ok)?;
+        // The last input may have ended within a frame.
+        decoder.reinit()?;
+        let window_log_max = if has_large_window { WINDOW_LOG_MAX } else { SMALL_WINDOW.ilog2() };
+        decoder.set_parameter(DParameter::WindowLogMax(window_log_max))?;
+        Ok(ReusedDecoder { decoder: Some(decoder), has_large_window })
+    }
+}
+
+impl Drop for ReusedDecoder {
+    fn drop(&mut self) {
+        if !self.has_large_window {
+            // A thread that is ending keeps nothing.
+            let _ = SPARE.try_with(|spare| spare.set(self.decoder.take()));
         }
     }
 }
