@@ -318,8 +318,6 @@ pub(crate) fn storage_config(
         CompressionType::Zstd => Some(level(Codec::Zstd, config.compression_zstd_level)),
     };
     let size = |bytes: i32| u32::try_from(bytes).unwrap_or(0);
-    // No Kafka config sets these two fields, so they keep their defaults.
-    let storage::LogConfig { decompressed_bytes_max, trust_compressed, .. } = storage::LogConfig::default();
     storage::LogConfig {
         segment_bytes: size(config.segment_bytes),
         segment_ms: config.segment_ms,
@@ -344,8 +342,9 @@ pub(crate) fn storage_config(
         message_timestamp_before_max_ms: config.message_timestamp_before_max_ms,
         message_timestamp_after_max_ms: config.message_timestamp_after_max_ms,
         producer_id_expiration_ms: producer_expiration_ms,
-        decompressed_bytes_max,
-        trust_compressed,
+        trust_compressed: config.compression_trust_header,
+        // No config sets `decompressed_bytes_max`.
+        ..storage::LogConfig::default()
     }
 }
 

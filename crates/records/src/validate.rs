@@ -180,7 +180,8 @@ fn check_header(batch: &Batch<'_>, rules: &Rules) -> Result<(), Refusal> {
 
 fn header_suffices(batch: &Batch<'_>, rules: &Rules) -> bool {
     let newest = batch.max_timestamp();
-    let in_time = newest == NO_TIMESTAMP || !out_of_range(newest, rules);
+    // Some clients leave this field unset, and retention and the time index need it.
+    let in_time = newest != NO_TIMESTAMP && !out_of_range(newest, rules);
     rules.trust_compressed
         && !rules.compacted
         && batch.timestamp_type() == TimestampType::CreateTime

@@ -550,3 +550,18 @@ fn a_consumer_with_a_quota_gets_as_many_whole_batches_as_fit_into_one_window() {
         );
     }
 }
+
+#[test]
+fn only_a_topic_that_trusts_headers_takes_a_batch_that_cannot_be_decompressed() {
+    let mut node = Node::new(1);
+    node.create_topic("checks", 1, &[]);
+    node.create_topic("trusts", 1, &[("barnabas.compression.trust.header", "true")]);
+    // Its header says zstd, but its records are plain.
+    let mut broken = batch(&["a"]).to_vec();
+    broken[22] |= records::Codec::Zstd.id();
+    let crc = records::crc32c(&broken[21..]);
+    broken[17..21].copy_from_slice(&crc.to_be_bytes());
+    let client = node.connect(0);
+    assert_ne!(produce(&mut node, client, "checks", vec![(0, broken.clone().into())])[0].0, 0);
+    assert_eq!(produce(&mut node, client, "trusts", vec![(0, broken.into())]), [(0, 0)]);
+}

@@ -68,7 +68,7 @@ mod tests {
     #[test]
     fn names_are_unique_and_defaults_parse() {
         for (scope, count) in [
-            (Scope::Topic, 34 + 4 + 1),
+            (Scope::Topic, 34 + 4 + 2),
             (Scope::Group, 17 + 5),
             (Scope::ClientMetrics, 3),
             (Scope::Broker, 360 + 4 + 42 + 16 + 2 + 16 + 18 + 1),

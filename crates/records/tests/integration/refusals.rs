@@ -111,6 +111,9 @@ fn a_trusted_header_is_used_only_if_no_rule_needs_the_records() {
     let trust = Rules { trust_compressed: true, ..Rules::default() };
     assert!(validate(&broken, &Rules::default()).is_err());
     assert!(validate(&broken, &trust).is_ok());
+    let mut without_time = broken.clone();
+    without_time[35..43].fill(0xff);
+    assert!(validate(&sealed(without_time), &trust).is_err());
     for rules in [
         Rules { compacted: true, ..trust },
         Rules { timestamp_before_max_ms: 1 << 50, ..trust },

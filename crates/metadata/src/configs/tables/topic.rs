@@ -38,4 +38,5 @@ pub(crate) static ROWS: &[Definition] = &[
     long("segment.jitter.ms", Text("0")).at_least(0).doc("Largest random time by which a segment is rolled early, so that segments are not all rolled at the same time."),
     long("segment.ms", Text("604800000")).at_least(1).doc("Age at which a new segment is started, even if the current one is not full."),
     boolean("unclean.leader.election.enable", Text("false")).doc("Allow a replica that is not in sync to lead when no other is left, at the price of lost records."),
+    boolean("barnabas.compression.trust.header", Text("false")).internal().doc("Skip decompressing produced batches, unless another config needs their records. A producer's bug can then store a batch that consumers cannot read."),
 ];
