@@ -174,9 +174,12 @@ impl Shard {
             }
         };
         partition.replica.on_append(end_before, turn.now.monotonic_us);
-        partition.advance_high_watermark(turn.now);
+        let has_committed = partition.advance_high_watermark(turn.now);
         appended.need = partition.ack_need(acks, appended.end_offset);
-        self.partitions.mark_changed(slot);
+        match has_committed {
+            true => self.partitions.mark_changed(slot),
+            false => self.partitions.mark_uncommitted_append(slot),
+        }
         self.schedule_flush(turn, slot, records.len() as u64, appended.rolled);
         Ok(appended)
     }

@@ -204,6 +204,22 @@ impl FetchSessions {
         Ok((FetchKind::Incremental { session: id }, items))
     }
 
+    /// For each partition that `begin` has just returned: a result that need not be in the response. Empty unless the
+    /// fetch is incremental.
+    pub fn reported(&self, kind: FetchKind) -> Vec<Answered> {
+        let FetchKind::Incremental { session } = kind else { return Vec::new() };
+        let unchanged = |cached: &Cached| Answered {
+            error: ErrorCode::None,
+            high_watermark: cached.high_watermark,
+            log_start_offset: cached.log_start_offset,
+            has_records: false,
+            redirects_fetcher: false,
+        };
+        self.sessions
+            .get(&session)
+            .map_or(Vec::new(), |session| session.partitions.values().map(unchanged).collect())
+    }
+
     /// Whether an incremental response must include this partition. Also stores its high watermark and log start
     /// offset, to compare with at the next fetch. `item` must be one of those returned by `begin`.
     pub fn must_answer(&mut self, session: i32, item: &PartitionFetch, answered: Answered) -> bool {

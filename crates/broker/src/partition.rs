@@ -88,6 +88,8 @@ pub(crate) struct Partition {
     /// True if the partition has changed in this turn. At the end of the turn, the requests that wait for it are
     /// checked.
     pub changed: bool,
+    /// True if the change may have altered what a consumer gets.
+    pub concerns_consumers: bool,
     /// DeleteRecords requests that wait for the followers' log start offsets.
     pub deletions: Vec<Waiter>,
     /// Waiting fetches of consumers.
@@ -142,6 +144,7 @@ impl Partition {
             retention_awaits_flush: false,
             config,
             changed: false,
+            concerns_consumers: false,
             deletions: Vec::new(),
             waiting_fetches: BTreeSet::new(),
             waiting_replica_fetches: BTreeSet::new(),

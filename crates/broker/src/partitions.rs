@@ -22,7 +22,8 @@ impl Slot {
 pub(crate) struct Partitions {
     slots: Vec<Option<Box<Partition>>>,
     free: Vec<u32>,
-    by_id: BTreeMap<TopicIdPartition, Slot>,
+    /// For each topic, the slots by partition index. A fetch looks up all its partitions, so this must be cheap.
+    by_topic: BTreeMap<u128, Vec<Option<Slot>>>,
     /// Partitions that changed in this turn, without duplicates.
     changed: Vec<Slot>,
     pub files: OpenFiles,
@@ -39,7 +40,7 @@ impl Partitions {
     }
 
     pub fn slot(&self, id: &TopicIdPartition) -> Option<Slot> {
-        self.by_id.get(id).copied()
+        *self.by_topic.get(&key_of(id.topic_id))?.get(usize::try_from(id.partition).ok()?)?
     }
 
     pub fn at(&self, slot: Slot) -> Option<&Partition> {
@@ -71,7 +72,12 @@ impl Partitions {
         if let Some(place) = self.slots.get_mut(index as usize) {
             *place = Some(Box::new(partition));
         }
-        self.by_id.insert(id, Slot(index));
+        let of_topic = self.by_topic.entry(key_of(id.topic_id)).or_default();
+        let at = usize::try_from(id.partition).expect("the metadata has no negative partition");
+        if of_topic.len() <= at {
+            of_topic.resize(at + 1, None);
+        }
+        of_topic[at] = Some(Slot(index));
         // Count the files of the partition that was in use so far, then mark the new partition as in use. The next call
         // to `count_files` then counts the files that the new partition has opened.
         self.count_files();
@@ -80,7 +86,13 @@ impl Partitions {
     }
 
     pub fn remove(&mut self, id: &TopicIdPartition) -> Option<Box<Partition>> {
-        let slot = self.by_id.remove(id)?;
+        let key = key_of(id.topic_id);
+        let of_topic = self.by_topic.get_mut(&key)?;
+        let slot = of_topic.get_mut(usize::try_from(id.partition).ok()?)?.take()?;
+        while of_topic.pop_if(|last| last.is_none()).is_some() {}
+        if of_topic.is_empty() {
+            self.by_topic.remove(&key);
+        }
         self.changed.retain(|&changed| changed != slot);
         self.free.push(slot.0);
         self.files.set(slot, 0);
@@ -88,24 +100,33 @@ impl Partitions {
     }
 
     pub fn of_topic(&self, topic_id: Uuid) -> impl Iterator<Item = (&TopicIdPartition, Slot)> {
-        let from = TopicIdPartition { topic_id, partition: i32::MIN };
-        let to = TopicIdPartition { topic_id, partition: i32::MAX };
-        self.by_id.range(from..=to).map(|(id, slot)| (id, *slot))
+        let slots = self.by_topic.get(&key_of(topic_id)).into_iter().flatten().flatten();
+        slots.filter_map(|&slot| Some((&self.at(slot)?.id, slot)))
     }
 
+    /// In the order of their ids.
     pub fn all_slots(&self) -> Vec<Slot> {
-        self.by_id.values().copied().collect()
+        self.by_topic.values().flatten().flatten().copied().collect()
     }
 
     pub fn iter(&self) -> impl Iterator<Item = &Partition> {
-        self.by_id.values().filter_map(|&slot| self.at(slot))
+        self.by_topic.values().flatten().flatten().filter_map(|&slot| self.at(slot))
     }
 
     /// Marks a partition as changed, so that requests that wait for it are checked at the end of the turn.
     pub fn mark_changed(&mut self, slot: Slot) {
-        if let Some(partition) = self.slots.get_mut(slot.0 as usize).and_then(|place| place.as_deref_mut())
-            && !partition.changed
-        {
+        self.mark(slot, true);
+    }
+
+    /// Like `mark_changed`, for an append that consumers cannot see yet.
+    pub fn mark_uncommitted_append(&mut self, slot: Slot) {
+        self.mark(slot, false);
+    }
+
+    fn mark(&mut self, slot: Slot, concerns_consumers: bool) {
+        let Some(partition) = self.slots.get_mut(slot.index()).and_then(Option::as_deref_mut) else { return };
+        partition.concerns_consumers |= concerns_consumers;
+        if !partition.changed {
             partition.changed = true;
             self.changed.push(slot);
         }
@@ -210,4 +231,9 @@ impl Partitions {
     pub fn take_unsynced_directories(&mut self) -> Vec<(DirectoryIndex, storage::Error)> {
         std::mem::take(&mut self.failed)
     }
+}
+
+/// Numbers compare faster than arrays, and in the same order.
+fn key_of(topic_id: Uuid) -> u128 {
+    u128::from_be_bytes(topic_id.0)
 }

@@ -1,6 +1,6 @@
 //! Tracks which waiting fetches are watching this shard's partitions. The fetch itself may be waiting on another shard.
-//! A watch fires only once: when one of its partitions changes, the fetch reads again, and registers a new watch if it
-//! still has to wait.
+//! The watch of another shard's fetch fires only once, and that fetch registers a new one when it reads again. A fetch
+//! of this shard keeps its watch until it ends.
 
 use actor::event::ShardId;
 use actor::message::{Message, WorkId};
@@ -47,11 +47,15 @@ impl Shard {
         }
     }
 
-    /// Wakes the fetches that are waiting on a partition, and unregisters them from it.
+    /// Wakes the fetches that are waiting on a partition. Those of this shard read in `run_woken_fetches`.
     pub(crate) fn wake_watchers(&mut self, turn: &mut Turn, slot: Slot) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         self.shares.queues.on_partition_changed(&partition.id);
-        let mut watchers = std::mem::take(&mut partition.waiting_fetches);
+        let id = partition.id;
+        let mut watchers: Vec<Watcher> = Vec::new();
+        if std::mem::take(&mut partition.concerns_consumers) {
+            watchers.extend(&partition.waiting_fetches);
+        }
         // A follower reads to the end of the log, so a new high watermark alone does not wake it.
         let state = ReplicaFetchState {
             log_start_offset: partition.log.log_start_offset(),
@@ -62,16 +66,26 @@ impl Shard {
         let wakes_replicas =
             partition.replicas_woken_for.replace(state) != Some(state) || !partition.replica.is_leader();
         if wakes_replicas {
-            watchers.append(&mut partition.waiting_replica_fetches);
+            watchers.extend(&partition.waiting_replica_fetches);
         }
         self.mark_replica_sessions_ready(slot, wakes_replicas);
         for watcher in watchers {
-            self.unwatch(watcher);
             if watcher.shard == self.id {
-                crate::handlers::fetch::on_wake_here(self, turn, watcher.id);
-            } else if !is_planted(Planted::WakeLost) {
+                self.requests.woken_fetches.entry(watcher.id).or_default().push(id);
+                continue;
+            }
+            self.unwatch(watcher);
+            if !is_planted(Planted::WakeLost) {
                 turn.send(watcher.shard, Message::FetchWake { id: watcher.id });
             }
+        }
+    }
+
+    /// Each fetch reads once, however many of its partitions have changed.
+    pub(crate) fn run_woken_fetches(&mut self, turn: &mut Turn) {
+        while let Some((id, mut changed)) = self.requests.woken_fetches.pop_first() {
+            changed.sort_unstable();
+            crate::handlers::fetch::on_wake_here(self, turn, id, &changed);
         }
     }
 }

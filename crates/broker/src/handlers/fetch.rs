@@ -35,6 +35,8 @@ pub(crate) struct FetchWait {
     locations: Vec<Location>,
     /// For each entry of `items`: the result of the most recent read.
     outcomes: Vec<PartitionFetchResult>,
+    /// For each entry of `items` in an incremental fetch: what the session has last told the client.
+    reported: Vec<Answered>,
     /// Other shards that own some of the requested partitions.
     elsewhere: Vec<ShardId>,
     /// The number of replies that this fetch still expects from other shards.
@@ -74,6 +76,7 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Fe
             .zip(&locations)
             .map(|(item, location)| first_outcome(shard, item, location))
             .collect(),
+        reported: shard.requests.sessions.reported(kind),
         elsewhere: other_owners(shard.id, &locations),
         items,
         locations,
@@ -153,7 +156,12 @@ fn forgotten(request: &FetchRequest) -> Vec<(TopicKey, i32)> {
 
 /// Finds the shard that owns the partition, if the client may read it.
 fn locate(shard: &Shard, call: &Call, conditions: &FetchConditions, item: &PartitionFetch) -> Location {
-    let location = shard.cluster.resolve(&item.topic, item.partition);
+    let id = TopicIdPartition { topic_id: item.topic.id, partition: item.partition };
+    // This shard's own partitions are cheaper to find than those of the metadata image.
+    let location = match shard.partitions.slot(&id) {
+        Some(_) => Ok((id, shard.id)),
+        None => shard.cluster.resolve(&item.topic, item.partition),
+    };
     authorize(shard, call, conditions, item, &location).and(location)
 }
 
@@ -277,17 +285,16 @@ pub(crate) fn on_reply(
     complete_if_satisfied(shard, turn, id);
 }
 
-/// Called when a partition on this shard has changed while a fetch is waiting for it. Reads the fetch's local
-/// partitions again.
-pub(crate) fn on_wake_here(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
+/// Called when partitions on this shard have changed while a fetch is waiting for them. `changed` is sorted.
+pub(crate) fn on_wake_here(shard: &mut Shard, turn: &mut Turn, id: WorkId, changed: &[TopicIdPartition]) {
     let Some((deadline, mut wait)) = shard.requests.fetches.take_with_deadline(id) else { return };
-    wait.read_here(shard, turn);
-    let partitions = wait.partitions_of(shard.id);
+    // A follower is not woken for a new high watermark, so any of its results may be out of date.
     let is_replica = wait.conditions.is_from_replica();
+    wait.read_here_if(shard, turn, |id, item, last| {
+        is_replica || item.fetch_offset < last.high_watermark || changed.binary_search(id).is_ok()
+    });
     shard.requests.fetches.insert(id, deadline, wait);
-    if !complete_if_satisfied(shard, turn, id) {
-        shard.watch(Watcher { shard: shard.id, id }, &partitions, is_replica);
-    }
+    complete_if_satisfied(shard, turn, id);
 }
 
 /// Called when a partition on another shard has changed while a fetch is waiting for it. Asks that shard to read its
@@ -328,10 +335,10 @@ fn forget(shard: &mut Shard, turn: &mut Turn, id: WorkId, wait: &FetchWait) {
     }
 }
 
-fn complete_if_satisfied(shard: &mut Shard, turn: &mut Turn, id: WorkId) -> bool {
-    let Some(wait) = shard.requests.fetches.get(id) else { return true };
+fn complete_if_satisfied(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
+    let Some(wait) = shard.requests.fetches.get(id) else { return };
     if wait.missing > 0 || !(wait.expired || wait.is_satisfied()) {
-        return false;
+        return;
     }
     if let Some(wait) = shard.requests.fetches.take(id) {
         forget(shard, turn, id, &wait);
@@ -339,15 +346,26 @@ fn complete_if_satisfied(shard: &mut Shard, turn: &mut Turn, id: WorkId) -> bool
         let response = wait.finish(shard, turn);
         shard.answer(turn, call, Answer::Response(response));
     }
-    true
 }
 
 impl FetchWait {
     fn read_here(&mut self, shard: &mut Shard, turn: &mut Turn) {
+        self.read_here_if(shard, turn, |_, _, _| true);
+    }
+
+    /// `is_due` gets the last result of each partition. It must choose all that have records, so that they are counted
+    /// against the limit of the response.
+    fn read_here_if(
+        &mut self,
+        shard: &mut Shard,
+        turn: &mut Turn,
+        is_due: impl Fn(&TopicIdPartition, &PartitionFetch, &PartitionFetchResult) -> bool,
+    ) {
         let mut budget = ReadBudget::new(self.conditions.max_bytes);
         for ((item, location), outcome) in self.items.iter().zip(&self.locations).zip(&mut self.outcomes) {
             if let Ok((id, owner)) = location
                 && *owner == shard.id
+                && is_due(id, item, outcome)
             {
                 *outcome = shard.read_partition(turn, id, item, &self.conditions, &mut budget);
             }
@@ -419,7 +437,12 @@ impl FetchWait {
         let names_leaders = self.call.api_version >= 16;
         let mut leaders = Vec::new();
         let locations = self.locations.into_iter();
+        let mut reported = self.reported.into_iter();
         for ((item, mut outcome), location) in self.items.into_iter().zip(self.outcomes).zip(locations) {
+            // Most partitions are idle, and this spares them a search in the session.
+            if reported.next() == Some(answered(&outcome)) {
+                continue;
+            }
             if let FetchKind::Incremental { session } = self.kind
                 && !shard.requests.sessions.must_answer(session, &item, answered(&outcome))
             {

@@ -24,6 +24,7 @@ impl Shard {
                 self.wake_move(turn, &id);
             }
         }
+        self.run_woken_fetches(turn);
         self.wake_replica_sessions(turn);
     }
 

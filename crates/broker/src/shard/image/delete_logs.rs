@@ -22,7 +22,9 @@ impl Shard {
         self.complete_produces(turn, slot);
         self.complete_deletions(turn, slot);
         self.abandon_coordinator(turn, slot);
+        self.partitions.mark_changed(slot);
         self.wake_watchers(turn, slot);
+        self.run_woken_fetches(turn);
         self.cancel_move(turn, id);
         self.cleaner.forget(id);
         self.untrack_remote(id);

@@ -14,7 +14,9 @@ use actor::authentication::Authenticator;
 use actor::config::{Listener, NodeConfig};
 use actor::connection::ClientConnection;
 use actor::event::{ConnectionId, ListenerId};
+use actor::message::WorkId;
 use protocol::Str;
+use types::TopicIdPartition;
 
 use crate::fetch_session::FetchSessions;
 use crate::handlers::fetch::FetchWait;
@@ -39,6 +41,8 @@ pub(crate) struct Requests {
     pub sessions: FetchSessions,
     /// The partitions that each waiting fetch watches.
     pub watches: BTreeMap<Watcher, Vec<Slot>>,
+    /// The waiting fetches that must read again in this turn, with their partitions that have changed.
+    pub woken_fetches: BTreeMap<WorkId, Vec<TopicIdPartition>>,
     /// Topics that are being created automatically.
     pub creating_topics: BTreeSet<Str>,
 }
@@ -59,6 +63,7 @@ impl Requests {
             controller_calls: Purgatory::default(),
             sessions: FetchSessions::new(slots.div_ceil(usize::from(node.shards.max(1)))),
             watches: BTreeMap::new(),
+            woken_fetches: BTreeMap::new(),
             creating_topics: BTreeSet::new(),
         }
     }
