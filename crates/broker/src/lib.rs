@@ -34,6 +34,6 @@ pub use directories::{
     start_directories,
 };
 pub use dispatch::served;
-pub use routing::shard_of;
+pub use routing::{follower_client_id, shard_of, shard_of_follower};
 pub use shard::inspection::PassStatus;
 pub use shard::{Shard, ShardOptions};

@@ -7,6 +7,7 @@ use std::os::fd::AsFd;
 
 use actor::connection::is_pipelined;
 use actor::event::{ConnectionId, ListenerId};
+use bytes::Bytes;
 use protocol::Chunk;
 use rustix::event::epoll::EventFlags;
 use rustix::io::Errno;
@@ -15,6 +16,7 @@ use crate::frames::{FrameError, FrameReader, kind_of_request};
 use crate::limits::Slot;
 use crate::output::{FlushStatus, Output};
 use crate::parts::{Frame, JoinError, Part, ResponseJoiner, Sizes, ends_request};
+use crate::reactor::Introduction;
 use crate::receive_threshold::ReceiveThreshold;
 use crate::request_memory::{FreeMemory, HeldBytes, Permit, RequestKind};
 use crate::transport::{NodeLogin, TlsSession};
@@ -44,6 +46,8 @@ pub struct TcpConnection {
     pub login_bytes: usize,
     /// On a dialed connection to a SASL listener: this node's login.
     pub node_login: Option<Box<NodeLogin>>,
+    /// On an accepted connection until its first request has arrived, which may move it to another thread.
+    pub introduction: Option<Box<Introduction>>,
     pub output: Output,
     reader: FrameReader,
     receive_threshold: ReceiveThreshold,
@@ -152,6 +156,7 @@ impl TcpConnection {
             login_deadline_us: None,
             login_bytes: 0,
             node_login: None,
+            introduction: None,
             output: Output::default(),
             reader,
             receive_threshold: ReceiveThreshold::default(),
@@ -497,6 +502,12 @@ impl TcpConnection {
             self.other_bytes -= done.size;
         }
         Some(done)
+    }
+
+    /// Returns the introduction once, with the first request, when that has arrived.
+    pub fn take_introduction(&mut self) -> Option<(Box<Introduction>, Bytes)> {
+        let request = self.undelivered.front()?.bytes.clone();
+        Some((self.introduction.take()?, request))
     }
 
     pub fn has_undelivered(&self) -> bool {

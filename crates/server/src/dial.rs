@@ -151,7 +151,7 @@ mod tests {
     fn dial(host: &str, port: u16) -> Result<SocketAddr, String> {
         let epoll = epoll::create(CreateFlags::CLOEXEC).unwrap();
         let (own, mail) = mailbox().unwrap();
-        epoll::add(&epoll, mail.fd(), EventData::new_u64(0), EventFlags::IN).unwrap();
+        mail.register(&epoll, 0).unwrap();
         let id = ConnectionId::dialed(0, 1);
         let mut dials = Dials::default();
         let mut progress = dials.begin(id, &Address::new(host, port), &epoll, &own);
@@ -165,8 +165,10 @@ mod tests {
                 DialStatus::Waiting => {}
             }
             let mut events = Vec::with_capacity(4);
-            epoll::wait(&epoll, rustix::buffer::spare_capacity(&mut events), None).unwrap();
-            mail.reset();
+            if mail.prepare_to_sleep() {
+                epoll::wait(&epoll, rustix::buffer::spare_capacity(&mut events), None).unwrap();
+            }
+            mail.on_awake();
             progress = match mail.take() {
                 Some(Mail::Resolved(id, found)) => dials.on_resolved(id, found, &epoll),
                 _ => dials.on_socket(id, &epoll),

@@ -1,17 +1,24 @@
 //! Sends messages to a thread that sleeps in `epoll_wait`. A mailbox is a channel plus an eventfd that wakes the
-//! thread. A burst of messages causes only one wake-up.
+//! thread. Only a sleeping thread costs a system call, and only one for a burst of messages.
 
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
+use std::io;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::mpsc;
 
+use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::event::{EventfdFlags, eventfd};
+
+const AWAKE: u8 = 0;
+const SLEEPING: u8 = 1;
+/// The receiver must look for messages before it sleeps again.
+const NOTIFIED: u8 = 2;
 
 #[derive(Debug)]
 struct Wakeup {
     fd: OwnedFd,
-    is_pending: AtomicBool,
+    state: AtomicU8,
 }
 
 /// The sending end. Messages of one sender arrive in order.
@@ -28,9 +35,19 @@ impl<T> Clone for Sender<T> {
 }
 
 impl<T> Sender<T> {
-    /// Sends a message. If the receiver is gone, the process is shutting down and the message is dropped.
     pub fn send(&self, message: T) {
-        if self.channel.send(message).is_ok() && !self.wakeup.is_pending.swap(true, Ordering::SeqCst) {
+        self.queue(message);
+        self.wake();
+    }
+
+    /// The receiver may not see the message until `wake` is called.
+    pub fn queue(&self, message: T) {
+        // If the receiver is gone, the process is shutting down.
+        let _ = self.channel.send(message);
+    }
+
+    pub fn wake(&self) {
+        if self.wakeup.state.swap(NOTIFIED, Ordering::SeqCst) == SLEEPING {
             let _ = rustix::io::write(&self.wakeup.fd, &1u64.to_ne_bytes());
         }
     }
@@ -43,26 +60,23 @@ pub struct Receiver<T> {
 }
 
 impl<T> Receiver<T> {
-    /// The eventfd to register with epoll. It is readable while messages may be waiting.
-    pub fn fd(&self) -> BorrowedFd<'_> {
-        self.wakeup.fd.as_fd()
+    pub fn register(&self, epoll: &OwnedFd, token: u64) -> io::Result<()> {
+        // Each write is a new edge, so the eventfd is never read. Its counter has 64 bits.
+        Ok(epoll::add(epoll, &self.wakeup.fd, EventData::new_u64(token), EventFlags::IN | EventFlags::ET)?)
     }
 
-    /// Resets the eventfd. This must run before `take`, so that later messages wake the thread again.
-    pub fn reset(&self) {
-        let mut count = [0u8; 8];
-        let _ = rustix::io::read(&self.wakeup.fd, &mut count);
-        // This must be a swap rather than a store. A store could become visible only after `take` has checked for
-        // messages. A sender in between would then still see a pending wake-up and would not wake the thread for its
-        // message.
-        self.wakeup.is_pending.swap(false, Ordering::SeqCst);
+    /// Must be called before `epoll_wait`. Returns false if the call must not block, because messages may be waiting.
+    pub fn prepare_to_sleep(&self) -> bool {
+        self.wakeup.state.compare_exchange(AWAKE, SLEEPING, Ordering::SeqCst, Ordering::SeqCst).is_ok()
     }
 
-    /// Makes the thread's next `epoll_wait` return immediately. Used when messages remain in the mailbox.
-    pub fn wake(&self) {
-        if !self.wakeup.is_pending.swap(true, Ordering::SeqCst) {
-            let _ = rustix::io::write(&self.wakeup.fd, &1u64.to_ne_bytes());
-        }
+    /// Must be called after `epoll_wait`. If it returns true, the caller must take all messages, or call `keep_awake`.
+    pub fn on_awake(&self) -> bool {
+        self.wakeup.state.swap(AWAKE, Ordering::SeqCst) == NOTIFIED
+    }
+
+    pub fn keep_awake(&self) {
+        self.wakeup.state.store(NOTIFIED, Ordering::SeqCst);
     }
 
     pub fn take(&self) -> Option<T> {
@@ -70,30 +84,62 @@ impl<T> Receiver<T> {
     }
 }
 
-pub fn mailbox<T>() -> std::io::Result<(Sender<T>, Receiver<T>)> {
+pub fn mailbox<T>() -> io::Result<(Sender<T>, Receiver<T>)> {
     let fd = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-    let wakeup = Arc::new(Wakeup { fd, is_pending: AtomicBool::new(false) });
+    let wakeup = Arc::new(Wakeup { fd, state: AtomicU8::new(AWAKE) });
     let (sender, receiver) = mpsc::channel();
     Ok((Sender { channel: sender, wakeup: Arc::clone(&wakeup) }, Receiver { channel: receiver, wakeup }))
 }
 
 #[cfg(test)]
 mod tests {
+    use rustix::event::Timespec;
+
     use super::*;
 
     #[test]
-    fn messages_of_a_sender_keep_their_order_and_wake_the_thread_once() {
+    fn only_the_first_message_to_a_sleeping_thread_costs_a_system_call() {
         let (sender, receiver) = mailbox().unwrap();
-        let other = sender.clone();
-        let thread = std::thread::spawn(move || (0..1000).for_each(|i| other.send(i)));
-        thread.join().unwrap();
-        sender.send(1000);
-        receiver.reset();
-        let got: Vec<i32> = std::iter::from_fn(|| receiver.take()).collect();
-        assert_eq!(got, (0..=1000).collect::<Vec<_>>());
         let mut count = [0u8; 8];
-        assert!(rustix::io::read(receiver.fd(), &mut count).is_err(), "no message is left");
-        sender.send(1);
-        assert_eq!(rustix::io::read(receiver.fd(), &mut count), Ok(8));
+        sender.send(0);
+        assert!(rustix::io::read(&receiver.wakeup.fd, &mut count).is_err());
+        assert!(!receiver.prepare_to_sleep());
+        assert!(receiver.on_awake());
+        assert!(receiver.prepare_to_sleep());
+        (1..=1000).for_each(|number| sender.send(number));
+        assert_eq!(rustix::io::read(&receiver.wakeup.fd, &mut count), Ok(8));
+        assert_eq!(u64::from_ne_bytes(count), 1);
+        assert!(receiver.on_awake());
+        assert!(std::iter::from_fn(|| receiver.take()).eq(0..=1000));
+    }
+
+    #[test]
+    fn no_wake_up_is_lost() {
+        let (to_first, first) = mailbox().unwrap();
+        let (to_second, second) = mailbox().unwrap();
+        let echo = |receiver: Receiver<u32>, sender: Sender<u32>| {
+            let epoll = epoll::create(epoll::CreateFlags::CLOEXEC).unwrap();
+            receiver.register(&epoll, 0).unwrap();
+            let mut last = 0;
+            while last < 20_000 {
+                if receiver.prepare_to_sleep() {
+                    let mut events = Vec::with_capacity(1);
+                    let timeout = Timespec { tv_sec: 60, tv_nsec: 0 };
+                    let woken =
+                        epoll::wait(&epoll, rustix::buffer::spare_capacity(&mut events), Some(&timeout));
+                    assert_ne!(woken, Ok(0), "asleep after message {last}");
+                }
+                let is_notified = receiver.on_awake();
+                while is_notified && let Some(number) = receiver.take() {
+                    last = number;
+                    sender.send(number + 1);
+                }
+            }
+        };
+        to_first.send(1);
+        std::thread::scope(|scope| {
+            scope.spawn(|| echo(first, to_second));
+            echo(second, to_first);
+        });
     }
 }

@@ -16,14 +16,16 @@ impl Mailboxes {
         self.shards.len()
     }
 
+    pub fn of(&self, actor: ActorId) -> Option<&Sender<Mail>> {
+        match actor {
+            ActorId::Quorum => Some(&self.quorum),
+            ActorId::Shard(shard) => self.shards.get(usize::from(shard.0)),
+        }
+    }
+
     pub fn post(&self, to: ActorId, mail: Mail) {
-        match to {
-            ActorId::Quorum => self.quorum.send(mail),
-            ActorId::Shard(shard) => {
-                if let Some(sender) = self.shards.get(usize::from(shard.0)) {
-                    sender.send(mail);
-                }
-            }
+        if let Some(sender) = self.of(to) {
+            sender.send(mail);
         }
     }
 

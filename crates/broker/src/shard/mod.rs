@@ -106,7 +106,7 @@ impl Shard {
             requests: requests::Requests::new(&node),
             // The clone of `random` yields the same sequence as the original. This is harmless, because the two
             // generators are used for unrelated purposes.
-            replication: replication::Replication::new(&node, random.clone()),
+            replication: replication::Replication::new(id, &node, random.clone()),
             logs: logs::Logs::new(&node, logs),
             coordinators: crate::coordinators::Coordinators::new(&node),
             producer_ids: Default::default(),

@@ -8,7 +8,7 @@ use platform::Time;
 use rustix::event::epoll::{self, EventData, EventFlags};
 use rustix::io::Errno;
 
-use super::{Actor, LISTENERS, Mail, Notice, Reactor, mark_dirty};
+use super::{Actor, Introduction, LISTENERS, Mail, Notice, Reactor, mark_dirty};
 use crate::acceptor::{Accepted, Acceptor};
 use crate::audit;
 use crate::connection::{Side, TcpConnection};
@@ -178,30 +178,45 @@ impl<A: Actor> Reactor<A> {
         tls: Option<(Box<TlsSession>, Option<Arc<str>>)>,
     ) {
         let Arrival { peer, listener, security, slot } = arrival;
-        let Ok(local) = socket.local_addr() else { return };
         let id = self.connections.next_id();
-        let added = epoll::add(&self.epoll, &socket, EventData::new_u64(id.0), EventFlags::IN);
-        if added.is_err() {
-            return;
-        }
-        self.traffic.on_opened(usize::from(listener.0));
         let side = Side::Accepted { listener, address: peer, _slot: slot };
         let mut connection = TcpConnection::new(id, socket, side, now.monotonic_us);
-        connection.interest = EventFlags::IN;
         if security.protocol.has_sasl() {
             let timeout_us = self.settings.transport.login_timeout_us();
             connection.login_deadline_us = Some(now.monotonic_us.saturating_add(timeout_us));
         }
         let (session, principal) = tls.unzip();
+        let principal = principal.flatten();
         connection.tls = session;
+        connection.introduction = Some(Box::new(Introduction { security, principal: principal.clone() }));
         if connection.has_buffered_input() {
             mark_dirty(&mut connection, &mut self.dirty);
         }
+        self.attach(now, connection, principal);
+    }
+
+    /// Registers an accepted connection and tells the actor. Returns false if its socket has failed.
+    pub(super) fn attach(
+        &mut self,
+        now: Time,
+        mut connection: TcpConnection,
+        principal: Option<Arc<str>>,
+    ) -> bool {
+        let id = connection.id;
+        let Side::Accepted { listener, address: peer, .. } = connection.side else { return false };
+        let Ok(local) = connection.socket.local_addr() else { return false };
+        connection.interest = EventFlags::IN;
+        if epoll::add(&self.epoll, &connection.socket, EventData::new_u64(id.0), connection.interest).is_err()
+        {
+            return false;
+        }
+        self.traffic.on_opened(usize::from(listener.0));
         self.connections.insert(connection);
         let event = Event::ConnectionOpened { connection: id, listener, peer, local };
         self.actor.step(now, event, &mut self.effects);
-        if let Some(principal) = principal.flatten() {
+        if let Some(principal) = principal {
             self.actor.step(now, Event::ClientCertificate { connection: id, principal }, &mut self.effects);
         }
+        true
     }
 }

@@ -87,7 +87,8 @@ impl<A: Actor> Reactor<A> {
         if let Some(SecureDial { address, route: Route { login: Some(login), .. } }) =
             self.secure_dials.remove(&id)
         {
-            connection.node_login = Some(Box::new(NodeLogin::new(login, address.host)));
+            let shards = self.mailboxes.shard_count() as u16;
+            connection.node_login = Some(Box::new(NodeLogin::new(login, address.host, self.id, shards)));
         }
         mark_dirty(&mut connection, &mut self.dirty);
         self.connections.insert(connection);

@@ -25,12 +25,17 @@ impl<A: Actor> Reactor<A> {
             if self.effects.is_empty() {
                 // Put the empty vector back, so that its allocation is reused.
                 self.effects = effects;
-                return;
+            }
+        }
+        // A thread that was woken for the first message could run at once, and sleep again before the second.
+        for to in self.to_wake.drain(..) {
+            if let Some(sender) = self.mailboxes.of(to) {
+                sender.wake();
             }
         }
     }
 
-    pub(super) fn run_effect(&mut self, now: Time, effect: Effect) {
+    fn run_effect(&mut self, now: Time, effect: Effect) {
         match effect {
             Effect::Reply { connection, chunks } => self.on_response(now, connection, chunks),
             Effect::NoReply { connection } => self.on_response(now, connection, Vec::new()),
@@ -178,8 +183,14 @@ impl<A: Actor> Reactor<A> {
         }
     }
 
-    pub(super) fn send(&mut self, to: ActorId, message: Message) {
-        self.mailboxes.post(to, Mail::Event(Event::Message { from: self.id, message }));
+    fn send(&mut self, to: ActorId, message: Message) {
+        let Some(sender) = self.mailboxes.of(to) else { return };
+        // A watch that is cancelled late does no harm, and the consumer's next fetch wakes the shard anyway.
+        let is_urgent = !matches!(message, Message::CancelFetchWatch { .. });
+        sender.queue(Mail::Event(Event::Message { from: self.id, message }));
+        if is_urgent && !self.to_wake.contains(&to) {
+            self.to_wake.push(to);
+        }
     }
 
     pub(super) fn notify(&self, notice: Notice) {

@@ -11,6 +11,7 @@ mod flushing;
 mod memory;
 #[cfg(test)]
 mod memory_tests;
+mod moving;
 mod sockets;
 #[cfg(test)]
 mod tests;
@@ -30,7 +31,7 @@ use actor::event::{ActorId, ConnectionId, Effect, Event, ListenerId};
 use metadata::configs::Properties;
 use platform::{FileSystem, Time};
 use rustix::event::Timespec;
-use rustix::event::epoll::{self, CreateFlags, EventData, EventFlags};
+use rustix::event::epoll::{self, CreateFlags, EventFlags};
 
 use crate::acceptor::Acceptor;
 use crate::address_quotas::AddressQuotas;
@@ -47,6 +48,7 @@ use crate::request_memory::{HeldBytes, RequestMemory};
 use crate::transport::{Handshake, Transport};
 pub use accepting::Arrival;
 use memory::StarvedConnections;
+pub use moving::Introduction;
 
 /// The actor of a thread: a shard or the quorum.
 pub trait Actor {
@@ -61,6 +63,8 @@ pub enum Mail {
     Event(Event),
     /// A connection that another thread has accepted and is handing over to the receiving thread.
     Accepted(TcpStream, Arrival),
+    /// A connection whose first request has asked for the receiving thread.
+    Moved(Box<TcpConnection>, Box<Introduction>),
     /// The result of the TLS handshake of an accepted connection.
     AcceptSecured(Arrival, Box<Handshake>),
     /// The result of the TLS handshake of an outgoing connection.
@@ -179,6 +183,8 @@ pub struct Reactor<A> {
     acceptors: Vec<Option<Acceptor>>,
     effects: Vec<Effect>,
     dirty: Vec<ConnectionId>,
+    /// The actors for which this thread has queued messages without waking them.
+    to_wake: Vec<ActorId>,
     wake_at_us: Option<u64>,
     next_sweep_us: u64,
     scratch: Vec<u8>,
@@ -231,7 +237,7 @@ pub struct ReactorOptions<A> {
 impl<A: Actor> Reactor<A> {
     pub fn new(options: ReactorOptions<A>) -> io::Result<Reactor<A>> {
         let epoll = epoll::create(CreateFlags::CLOEXEC)?;
-        epoll::add(&epoll, options.mailbox.fd(), EventData::new_u64(MAILBOX), EventFlags::IN)?;
+        options.mailbox.register(&epoll, MAILBOX)?;
         let ReactorOptions {
             actor,
             effects,
@@ -264,6 +270,7 @@ impl<A: Actor> Reactor<A> {
             acceptors: Vec::new(),
             effects,
             dirty: Vec::new(),
+            to_wake: Vec::new(),
             wake_at_us: None,
             next_sweep_us: 0,
             scratch: vec![0; SCRATCH],
@@ -290,13 +297,19 @@ impl<A: Actor> Reactor<A> {
         while !self.stopped {
             events.clear();
             let before_us = self.clock.now().monotonic_us;
-            let timeout = self.timeout(before_us);
+            let timeout = match self.mailbox.prepare_to_sleep() {
+                true => self.timeout(before_us),
+                false => Some(Timespec::default()),
+            };
             match epoll::wait(&self.epoll, rustix::buffer::spare_capacity(&mut events), timeout.as_ref()) {
                 Ok(_) | Err(rustix::io::Errno::INTR) => {}
                 Err(error) => return Err(error.into()),
             }
             let now = self.clock.now();
             self.traffic.idle_us += now.monotonic_us.saturating_sub(before_us);
+            if self.mailbox.on_awake() {
+                self.on_mail(now);
+            }
             for event in &events {
                 self.on_event(now, event.data.u64(), event.flags);
             }
@@ -331,23 +344,23 @@ impl<A: Actor> Reactor<A> {
 
     fn on_event(&mut self, now: Time, token: u64, flags: EventFlags) {
         match token {
-            MAILBOX => self.on_mail(now),
+            MAILBOX => {}
             _ if token >= LISTENERS => self.accept(now, (token - LISTENERS) as usize),
             _ => self.on_socket(now, ConnectionId(token), flags),
         }
     }
 
     fn on_mail(&mut self, now: Time) {
-        self.mailbox.reset();
         for taken in 0.. {
             if taken == MAIL_PER_TURN {
-                self.mailbox.wake();
+                self.mailbox.keep_awake();
                 return;
             }
             match self.mailbox.take() {
                 None => return,
                 Some(Mail::Event(event)) => self.actor.step(now, event, &mut self.effects),
                 Some(Mail::Accepted(socket, arrival)) => self.open(now, socket, arrival, None),
+                Some(Mail::Moved(connection, introduction)) => self.on_moved(now, *connection, &introduction),
                 Some(Mail::AcceptSecured(arrival, handshake)) => {
                     self.on_accept_secured(now, arrival, *handshake)
                 }

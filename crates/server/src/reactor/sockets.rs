@@ -64,6 +64,7 @@ impl<A: Actor> Reactor<A> {
         let free_memory = if is_over { FreeMemory::ALL } else { self.free_memory() };
         let Some(connection) = self.connections.get_mut(id) else { return };
         let awaits_login = connection.awaits_login();
+        let is_new = connection.introduction.is_some();
         let frame_max =
             if connection.is_dialed() { RESPONSE_MAX } else { self.settings.frame_max_of(connection) };
         let limits = ReadLimits { frame_max, held_max: self.settings.held_max_of(connection), free_memory };
@@ -71,6 +72,9 @@ impl<A: Actor> Reactor<A> {
         if awaits_login && !self.count_login_bytes(id) {
             self.warn_closed(now, id, "too many clients are sending large requests before authentication");
             return self.close(now, id);
+        }
+        if is_new && end.is_ok() && self.move_if_asked(now, id) {
+            return;
         }
         self.deliver_frames(now, id);
         let Some(connection) = self.connections.get_mut(id) else { return };
@@ -165,10 +169,16 @@ impl<A: Actor> Reactor<A> {
     }
 
     pub(super) fn remove(&mut self, id: ConnectionId) -> Option<TcpConnection> {
-        let mut connection = self.connections.remove(id)?;
+        let mut connection = self.detach(id)?;
         if let Some(tls) = &mut connection.tls {
             tls.close(&connection.socket);
         }
+        Some(connection)
+    }
+
+    /// Takes a connection out of this thread's tables and totals, and leaves it open.
+    pub(super) fn detach(&mut self, id: ConnectionId) -> Option<TcpConnection> {
+        let connection = self.connections.remove(id)?;
         self.login_bytes -= connection.login_bytes;
         self.throttling.muted.remove(&(connection.muted_until_us, id));
         self.held.change(connection.counted_bytes, HeldBytes::default());

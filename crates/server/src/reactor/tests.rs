@@ -115,6 +115,15 @@ fn start(id: ActorId) -> TestReactor {
 
 pub fn start_with(id: ActorId, settings: Settings) -> TestReactor {
     let (own, inbox) = mailbox::mailbox::<Mail>().unwrap();
+    start_among(id, settings, (own.clone(), inbox), vec![own])
+}
+
+fn start_among(
+    id: ActorId,
+    settings: Settings,
+    (own, inbox): (mailbox::Sender<Mail>, mailbox::Receiver<Mail>),
+    shards: Vec<mailbox::Sender<Mail>>,
+) -> TestReactor {
     let (seen_by, seen) = mpsc::channel();
     let mail = own.clone();
     let log = tracing::dispatcher::get_default(Clone::clone);
@@ -130,7 +139,7 @@ pub fn start_with(id: ActorId, settings: Settings) -> TestReactor {
             disk: Disk::start("test").unwrap(),
             own: own.clone(),
             mailbox: inbox,
-            mailboxes: Mailboxes { quorum: own.clone(), shards: vec![own] },
+            mailboxes: Mailboxes { quorum: own, shards },
             notices: mpsc::channel().0,
         };
         Reactor::new(parts).unwrap().run().unwrap();
@@ -170,6 +179,33 @@ fn expected() -> Vec<Seen> {
 pub fn stop(reactor: TestReactor) {
     reactor.mail.send(Mail::Event(Event::Shutdown));
     reactor.thread.join().unwrap();
+}
+
+#[test]
+fn only_the_first_request_moves_a_connection_and_none_is_lost() {
+    let mailboxes = [(); 2].map(|()| mailbox::mailbox::<Mail>().unwrap());
+    let shards = Vec::from_iter(mailboxes.iter().map(|(sender, _)| sender.clone()));
+    let settings = settings();
+    let mut ids = (0..).map(|number| ActorId::Shard(ShardId(number)));
+    let [first, second] =
+        mailboxes.map(|one| start_among(ids.next().unwrap(), settings.clone(), one, shards.clone()));
+    let request = |number: u8, client_id: &str| {
+        let length = client_id.len() as u8;
+        [&[0, 0, 0, 10 + length, 0, 3, 0, 9, number, 0, 0, 0, 0, length], client_id.as_bytes()].concat()
+    };
+    let mut client = connect(&first);
+    let pipelined = [request(0, "a-shard-1-of-2"), request(1, "a"), request(2, "a")].concat();
+    let (whole, rest) = pipelined.split_at(pipelined.len() - 3);
+    client.write_all(whole).unwrap();
+    assert_eq!(first.seen.recv(), Ok(Seen::Closed));
+    client.write_all(rest).unwrap();
+    client.read_exact(&mut [0; 3 * 6]).unwrap();
+    client.write_all(&request(3, "a-shard-0-of-2")).unwrap();
+    client.read_exact(&mut [0; 6]).unwrap();
+    assert!(second.seen.try_iter().eq((0..4).map(Seen::Frame)));
+    assert!(first.seen.try_recv().is_err());
+    stop(first);
+    stop(second);
 }
 
 #[test]

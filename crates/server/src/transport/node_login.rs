@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use actor::event::ActorId;
 use bytes::Bytes;
 use protocol::messages::{SaslAuthenticateRequest, SaslHandshakeRequest};
 use protocol::{ApiKey, Chunk, ErrorCode, Request, Response};
@@ -14,7 +15,7 @@ use sasl::{Exchange, Login};
 const VERSION: i16 = 1;
 /// The correlation id that Kafka's clients reserve for SASL.
 const CORRELATION_ID: i32 = i32::MAX;
-const CLIENT_ID: &str = "barnabas-node-login";
+const CLIENT_NAME: &str = "barnabas-node-login";
 
 enum State {
     /// A worker prepares the exchange.
@@ -35,6 +36,7 @@ pub struct RequestStep {
 pub struct NodeLogin {
     pub login: Arc<Login>,
     pub host: Arc<str>,
+    client_id: String,
     state: State,
     /// The actor's requests that wait for the login.
     held: Vec<Vec<Chunk>>,
@@ -47,9 +49,14 @@ pub struct NodeLogin {
 
 impl NodeLogin {
     /// The caller must prepare the first exchange.
-    pub fn new(login: Arc<Login>, host: Arc<str>) -> NodeLogin {
+    pub fn new(login: Arc<Login>, host: Arc<str>, actor: ActorId, shards: u16) -> NodeLogin {
+        // The login's request is the first on the connection, so it is the one that must name the shard.
+        let client_id = match actor {
+            ActorId::Shard(shard) => broker::follower_client_id(CLIENT_NAME, shard, shards),
+            ActorId::Quorum => CLIENT_NAME.to_owned(),
+        };
         let (state, held) = (State::Preparing, Vec::new());
-        NodeLogin { login, host, state, held, unanswered: 0, renew_at_us: 0, usable_until_us: 0 }
+        NodeLogin { login, host, client_id, state, held, unanswered: 0, renew_at_us: 0, usable_until_us: 0 }
     }
 
     /// Sends or holds a request of the actor.
@@ -74,7 +81,7 @@ impl NodeLogin {
 
     pub fn on_prepared(&mut self, exchange: Exchange) -> Result<Vec<Chunk>, String> {
         self.state = State::Handshake(exchange);
-        encode(SaslHandshakeRequest { mechanism: self.login.mechanism().into() }.into())
+        self.encode(SaslHandshakeRequest { mechanism: self.login.mechanism().into() }.into())
     }
 
     /// Counts a response. Returns true if it is the actor's, and false if it must go to `on_response`.
@@ -97,7 +104,7 @@ impl NodeLogin {
         let (challenge, lifetime_ms) = challenge(response, self.login.mechanism())?;
         if let Some(token) = exchange.step(&challenge).map_err(|error| error.to_string())? {
             self.state = State::Authenticating(exchange);
-            return encode(SaslAuthenticateRequest { auth_bytes: token.into() }.into());
+            return self.encode(SaslAuthenticateRequest { auth_bytes: token.into() }.into());
         }
         let after = |percent: u64| match u64::try_from(lifetime_ms) {
             Ok(ms) if ms > 0 => now_us.saturating_add(ms.saturating_mul(10 * percent)),
@@ -106,11 +113,11 @@ impl NodeLogin {
         (self.state, self.renew_at_us, self.usable_until_us) = (State::LoggedIn, after(70), after(85));
         Ok(self.release())
     }
-}
 
-fn encode(request: Request) -> Result<Vec<Chunk>, String> {
-    actor::peers::encode_request(request, VERSION, CORRELATION_ID, CLIENT_ID)
-        .map_err(|error| error.to_string())
+    fn encode(&self, request: Request) -> Result<Vec<Chunk>, String> {
+        actor::peers::encode_request(request, VERSION, CORRELATION_ID, &self.client_id)
+            .map_err(|error| error.to_string())
+    }
 }
 
 /// Returns the bytes for the exchange's next step, and the session's lifetime in milliseconds.

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use actor::config::NodeConfig;
-use actor::event::{Address, Event, Level};
+use actor::event::{Address, Event, Level, ShardId};
 use actor::message::CheckpointKind;
 use actor::peers::{Done, PeerConnections, PeerSettings};
 use platform::{Planted, Random, is_planted};
@@ -16,6 +16,7 @@ use types::{NodeId, Offset};
 
 use crate::page_cache::write_back_copy;
 use crate::partitions::Slot;
+use crate::routing::follower_client_id;
 use crate::shard::replication::reset_follower_log::ends_within_first_batch;
 use crate::shard::replication::truncate_follower_log::Reason;
 use crate::shard::{Shard, Turn};
@@ -39,9 +40,9 @@ pub(crate) struct Following {
 }
 
 impl Following {
-    pub fn new(node: &NodeConfig, random: Random) -> Following {
+    pub fn new(shard: ShardId, node: &NodeConfig, random: Random) -> Following {
         let settings = &node.settings;
-        let client_id = format!("broker-{}-fetcher", node.node_id);
+        let client_id = follower_client_id(&format!("broker-{}-fetcher", node.node_id), shard, node.shards);
         let ms = |ms: i32| u64::try_from(ms).unwrap_or(0);
         Following {
             peers: PeerConnections::new(PeerSettings::new(client_id, LANE), random),

@@ -14,6 +14,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use actor::config::NodeConfig;
+use actor::event::ShardId;
 use platform::Random;
 use replication::ActiveBrokers;
 
@@ -41,9 +42,9 @@ pub(crate) struct Replication {
 }
 
 impl Replication {
-    pub fn new(node: &NodeConfig, random: Random) -> Replication {
+    pub fn new(shard: ShardId, node: &NodeConfig, random: Random) -> Replication {
         Replication {
-            following: follow::Following::new(node, random),
+            following: follow::Following::new(shard, node, random),
             alterations: Default::default(),
             active_brokers: Arc::default(),
             throttles: throttles::Throttles::new(node),
