@@ -36,6 +36,7 @@ pub const STEPS: &[&str] = &[
     "bench mirror",
     "bench console",
     "bench services",
+    "bench soak",
     "interop schema-registry",
     "interop schema-registry --broker kafka",
     "interop connect-cluster",

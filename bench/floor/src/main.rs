@@ -1,8 +1,9 @@
 //! Does the least that the machine has to do for a load, without a broker. `sink` writes bytes from a socket to files
 //! and computes their CRC, `echo` answers each frame with a small one, `sendfile` sends a file to a socket, and
-//! `copy` does that through a buffer, as TLS must.
+//! `copy` does that through a buffer, as TLS must. `unpack` is a sink that also decompresses.
 
 mod echo;
+mod unpack;
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -18,7 +19,7 @@ const BUFFER: usize = 1 << 20;
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [what, address, rest @ ..] = arguments.as_slice() else {
-        bail!("usage: sink|echo|sendfile|copy ADDRESS [FILE [FILES PIECE]]")
+        bail!("usage: sink|echo|sendfile|copy|unpack ADDRESS [FILE [FILES PIECE]]")
     };
     let listener = TcpListener::bind(address)?;
     match what.as_str() {
@@ -31,6 +32,7 @@ fn main() -> Result<()> {
         }
         "sendfile" => each(&listener, rest.first().context("no file")?, send),
         "copy" => each(&listener, rest.first().context("no file")?, copy),
+        "unpack" => each(&listener, rest.first().context("no file")?, unpack::unpack),
         other => bail!("unknown: {other}"),
     }
 }

@@ -13,7 +13,7 @@ import (
 
 // settings are the options of all loads. Each load uses some of them.
 type settings struct {
-	bootstrap, topic, acks                                       string
+	bootstrap, topic, acks, codec                                string
 	partition, partitions, recordBytes, connections, rate, count int
 	seconds                                                      float64
 	linger                                                       time.Duration
@@ -40,6 +40,8 @@ var loads = map[string]func(settings) (result, error){
 	"compact":    compact,
 	"produce":    produce,
 	"single":     single,
+	"compressed": compressed,
+	"mix":        mix,
 	"echo":       echo,
 	"stream":     stream,
 	"fetch":      fetch,
@@ -82,6 +84,7 @@ func main() {
 	flags.StringVar(&s.bootstrap, "bootstrap", "127.0.0.1:9092", "address, or several with commas")
 	flags.StringVar(&s.topic, "topic", "bench", "topic")
 	flags.StringVar(&s.acks, "acks", "1", "1 or all")
+	flags.StringVar(&s.codec, "codec", "lz4", "lz4 or zstd, in a load that compresses")
 	flags.IntVar(&s.partitions, "partitions", 6, "partitions of the topic")
 	flags.IntVar(&s.replicas, "replicas", 3, "replicas of each partition, in a load that makes them")
 	flags.IntVar(&s.partition, "partition", 0, "the one partition of a load that needs one")

@@ -18,17 +18,12 @@ import (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// batch returns a record batch of version 2 with one record.
-func batch(value []byte) []byte {
-	record := kmsg.Record{Value: value}
-	body := record.AppendTo(nil)
-	// A record begins with the length of what follows. This length is still 0 here, and takes one byte.
-	record.Length = int32(len(body) - 1)
-	body = record.AppendTo(nil)
+// batchOf returns a record batch of version 2 around encoded records.
+func batchOf(records []byte, count int32, attributes int16) []byte {
 	now := time.Now().UnixMilli()
 	b := kmsg.RecordBatch{
 		PartitionLeaderEpoch: -1, Magic: 2, FirstTimestamp: now, MaxTimestamp: now, ProducerID: -1, ProducerEpoch: -1,
-		FirstSequence: -1, NumRecords: 1, Records: body,
+		FirstSequence: -1, Attributes: attributes, LastOffsetDelta: count - 1, NumRecords: count, Records: records,
 	}
 	bytes := b.AppendTo(nil)
 	binary.BigEndian.PutUint32(bytes[8:], uint32(len(bytes)-12))
@@ -47,15 +42,23 @@ func produceFrame(s settings, partition int) []byte {
 }
 
 func produceFrameOf(s settings, partition int, value []byte) []byte {
+	return produceFrameOfBatches(s, partition, [][]byte{batchOf(appendRecord(nil, 0, value), 1, 0)})
+}
+
+// produceFrameOfBatches returns a request with one batch for each partition from the first on.
+func produceFrameOfBatches(s settings, first int, batches [][]byte) []byte {
 	request := kmsg.NewPtrProduceRequest()
 	request.Version, request.Acks, request.TimeoutMillis = 9, 1, 30_000
 	if s.acks == "all" {
 		request.Acks = -1
 	}
-	part := kmsg.NewProduceRequestTopicPartition()
-	part.Partition, part.Records = int32(partition), batch(value)
 	topic := kmsg.NewProduceRequestTopic()
-	topic.Topic, topic.Partitions = s.topic, append(topic.Partitions, part)
+	topic.Topic = s.topic
+	for at, batch := range batches {
+		part := kmsg.NewProduceRequestTopicPartition()
+		part.Partition, part.Records = int32(first+at), batch
+		topic.Partitions = append(topic.Partitions, part)
+	}
 	request.Topics = append(request.Topics, topic)
 	return frame(request)
 }
@@ -92,7 +95,12 @@ func produced(answer []byte) error {
 	if err := response.ReadFrom(answer[5:]); err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(response.Topics[0].Partitions[0].ErrorCode)
+	for _, part := range response.Topics[0].Partitions {
+		if err := kerr.ErrorForCode(part.ErrorCode); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // untilLed produces one record to each partition. If a partition has no leader yet, it tries again.

@@ -26,7 +26,7 @@ func inParallel(s settings, work func(connection int) error) error {
 }
 
 // transactions runs one producer for each connection. Each transaction has s.count records, spread over the partitions.
-// The time of a commit includes sending the records.
+// The time of a commit includes sending the records. With s.rate, each producer commits at most that often per second.
 func transactions(s settings) (result, error) {
 	latencies := make([][]time.Duration, s.connections)
 	values, ctx, start := text(s.recordBytes), context.Background(), time.Now()
@@ -50,6 +50,9 @@ func transactions(s settings) (result, error) {
 				return err
 			}
 			latencies[i] = append(latencies[i], time.Since(began))
+			if s.rate > 0 {
+				time.Sleep(time.Second / time.Duration(s.rate))
+			}
 		}
 		return nil
 	})

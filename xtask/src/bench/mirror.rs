@@ -4,6 +4,7 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use testkit::free_ports;
 
+use super::broker::memory::{Filler, available_gib};
 use crate::support::shell::root;
 use crate::support::subject::{self, Kind};
 use crate::support::{install, launch};
@@ -18,6 +19,7 @@ pub struct MirrorBench {
 impl MirrorBench {
     pub fn run(self) -> Result<()> {
         subject::build(Kind::Barnabas)?;
+        let _filler = Filler::new(root().join("target/bench-mirror-fill"), available_gib()?)?;
         let mut command = launch::supervised(install::python()?);
         command.arg(root().join("bench/mirror/mirror.py"));
         command.arg("--binary").arg(std::path::absolute(subject::binary()?)?);

@@ -51,6 +51,8 @@ enum Command {
     Queues(queues::QueueBench),
     /// Measure the console's search, live view and history, and the REST API
     Services(services::ServicesBench),
+    /// Run the production mix and all features for two hours: memory, open files and latency must stay flat
+    Soak(broker::Soak),
     /// Compare Streams for Rust with Kafka Streams on the JVM: processor time, memory, restoring, first output
     Streams(streams::StreamsBench),
     /// Compare tiered storage with Apache Kafka's: uploads, remote reads, memory, and replacing a broker
@@ -70,6 +72,7 @@ impl Bench {
             Some(Command::Console(command)) => command.run(),
             Some(Command::Queues(command)) => command.run(),
             Some(Command::Services(command)) => command.run(),
+            Some(Command::Soak(command)) => command.run(),
             Some(Command::Streams(command)) => command.run(),
             Some(Command::Tiering(command)) => command.run(),
         }

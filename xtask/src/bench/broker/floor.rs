@@ -20,7 +20,7 @@ pub struct Floor {
 }
 
 impl Floor {
-    /// Starts the floor program in the mode `what` (`sink`, `echo`, `sendfile` or `copy`), pinned to one processor.
+    /// Starts the floor program in the mode `what` (`sink`, `echo`, `sendfile`, `copy` or `unpack`), pinned to one processor.
     pub fn start(bench: &Bench, what: &str) -> Result<Floor> {
         Floor::start_with(bench, what, &[])
     }

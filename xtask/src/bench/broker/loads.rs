@@ -10,7 +10,7 @@ use super::cleaning::clean;
 use super::floor::Floor;
 use super::groups;
 use super::run::{Bench, Figure, less, measured, more};
-use super::{secure, transactions};
+use super::{cold_reader, compressed, secure, shards, transactions};
 use crate::support::subject::{Settings, Subject};
 
 pub struct Load {
@@ -50,14 +50,30 @@ pub const LOADS: &[Load] = &[
         about: "the same, batches of 50 records (50,000 held)",
         run: |b, p| produce(b, p, over_many(b)),
     },
+    Load {
+        name: "produce-lz4",
+        about: "batches of 128 JSON events of 500 B with lz4; per GiB of events; the floor decompresses and writes",
+        run: |b, p| compressed::produce(b, p, "lz4"),
+    },
+    Load { name: "produce-zstd", about: "the same with zstd", run: |b, p| compressed::produce(b, p, "zstd") },
     Load { name: "single", about: "one record a request on 64 connections", run: |b, p| single(b, p, false) },
     Load {
         name: "single-flush",
         about: "the same with fsync before each ack",
         run: |b, p| single(b, p, true),
     },
+    Load {
+        name: "shards",
+        about: "one record a request on 64 connections and 48 partitions, with all shards on one processor",
+        run: shards::hand_over,
+    },
     Load { name: "fetch", about: "fetch from page cache", run: fetch },
     Load { name: "end-to-end", about: "3,000 records per second through one partition", run: end_to_end },
+    Load {
+        name: "cold-reader",
+        about: "the same beside a consumer that reads old records from the disk",
+        run: cold_reader::beside,
+    },
     Load { name: "start", about: "start to the first acknowledged record; idle memory", run: start },
     Load { name: "recovery", about: "kill -9, then start to the first acknowledged record", run: recovery },
     Load {

@@ -3,13 +3,16 @@
 
 mod cleaning;
 mod cluster;
+mod cold_reader;
+mod compressed;
 mod floor;
 mod groups;
 mod loads;
-mod memory;
+pub mod memory;
 mod report;
 mod run;
 mod secure;
+mod shards;
 mod tiering;
 mod transactions;
 
@@ -22,6 +25,7 @@ use clap::Args;
 use crate::support::install;
 use crate::support::shell::root;
 use crate::support::subject::{self, Kind};
+pub use cluster::soak::Soak;
 use loads::LOADS;
 use memory::Filler;
 use report::Sample;

@@ -97,7 +97,7 @@ fn crypto_floor(arguments: &[&str]) -> Result<f64> {
 }
 
 /// Writes a new key and its self-signed certificate into one PEM file. Returns its path.
-fn write_key_store(folder: &Path, key: &str) -> Result<PathBuf> {
+pub fn write_key_store(folder: &Path, key: &str) -> Result<PathBuf> {
     install::debian("openssl")?;
     fs::create_dir_all(folder)?;
     let line = format!(

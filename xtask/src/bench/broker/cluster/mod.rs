@@ -3,13 +3,20 @@
 
 mod failover;
 mod many;
+mod mix;
 mod nodes;
 mod produce;
+pub mod soak;
 
 use super::loads::Load;
 use failover::{Fault, Timeouts};
 
 pub const LOADS: &[Load] = &[
+    Load {
+        name: "mix",
+        about: "4,000 JSON events per second with lz4 and zstd, TLS, acks=all, 200 partitions of 3 replicas, two groups",
+        run: mix::measure,
+    },
     Load {
         name: "replicated-1k",
         about: "1 KiB records, 6 partitions, 3 replicas, acks=all; CPU of all nodes, floor of three writes and two fetches",

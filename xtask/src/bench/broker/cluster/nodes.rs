@@ -1,8 +1,11 @@
 //! The cluster under test.
 
+use std::path::PathBuf;
+
 use anyhow::Result;
 
 use crate::bench::broker::run::{Bench, Figure};
+use crate::bench::broker::secure;
 use crate::support::node_log;
 use crate::support::quorum_nodes::{Nodes, Voters};
 use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Subject};
@@ -16,6 +19,12 @@ pub struct Cluster {
 impl Cluster {
     /// Starts combined nodes, and waits until their quorum has a leader.
     pub fn start(bench: &Bench, kind: Kind, properties: &[(&str, &str)]) -> Result<Cluster> {
+        let mut cluster = Cluster::launch(bench, kind, properties)?;
+        cluster.nodes.leader(None)?;
+        Ok(cluster)
+    }
+
+    fn launch(bench: &Bench, kind: Kind, properties: &[(&str, &str)]) -> Result<Cluster> {
         bench.clear();
         let shards = bench.shards.to_string();
         let mut all =
@@ -31,8 +40,28 @@ impl Cluster {
             node.settings.java = JAVA_AS_SHIPPED.iter().map(|&option| option.to_owned()).collect();
             node.start()?;
         }
-        nodes.leader(None)?;
         Ok(Cluster { nodes })
+    }
+
+    /// Starts nodes with TLS for clients and between the brokers, and does not wait for them.
+    pub fn launch_with_tls(bench: &Bench, kind: Kind, properties: &[(&str, &str)]) -> Result<Cluster> {
+        let keys = bench.folder.join("keys");
+        let store = secure::write_key_store(&keys, secure::ECDSA)?.display().to_string();
+        let certificate = Cluster::certificate(bench).display().to_string();
+        let tls = [
+            ("listener.security.protocol.map", "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"),
+            ("inter.broker.listener.name", "PLAINTEXT"),
+            ("ssl.keystore.type", "PEM"),
+            ("ssl.keystore.location", &store),
+            ("ssl.truststore.type", "PEM"),
+            ("ssl.truststore.location", &certificate),
+        ];
+        Cluster::launch(bench, kind, &[&tls, properties].concat())
+    }
+
+    /// The certificate of the nodes with TLS.
+    pub fn certificate(bench: &Bench) -> PathBuf {
+        bench.folder.join("keys/server.crt")
     }
 
     pub fn bootstrap(&self) -> String {
