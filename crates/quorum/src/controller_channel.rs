@@ -67,12 +67,6 @@ pub(super) enum Requester {
     ControllerRegistration,
 }
 
-impl Requester {
-    fn is_own(&self) -> bool {
-        !matches!(self, Requester::Caller(_))
-    }
-}
-
 #[derive(Debug)]
 struct Pending {
     requester: Requester,
@@ -285,22 +279,32 @@ impl Quorum {
     ) {
         let Some(mut pending) = self.controller_channel.pending.remove(&token) else { return };
         let response = match result {
-            Ok((_, response)) if !says_not_controller(&response) => Some(response),
-            Err(Failure::UnsupportedVersion) => refusal(&pending.request, ErrorCode::UnsupportedVersion)
-                .filter(|_| !pending.requester.is_own()),
+            Ok((version, response)) if !says_not_controller(&response) => Some((version, response)),
+            Err(Failure::UnsupportedVersion) => return self.on_unsupported_version(pending, turn),
             _ => None,
         };
         match (pending.requester, response) {
-            (Requester::Caller(caller), Some(Response::Envelope(response))) => {
-                self.on_envelope_answer(caller, &pending.request, response, turn);
+            (Requester::Caller(caller), Some((version, Response::Envelope(response)))) => {
+                self.on_envelope_answer(caller, &pending.request, response, version, turn);
             }
-            (Requester::Caller(caller), Some(response)) => self.answer(caller, response, turn),
+            (Requester::Caller(caller), Some((_, response))) => self.answer(caller, response, turn),
             (requester @ Requester::Caller(_), None) => {
                 pending.send_us = Some(turn.now.monotonic_us.saturating_add(RETRY_US));
                 self.controller_channel.pending.insert(token, Pending { requester, ..pending });
             }
-            (requester, Some(response)) => self.on_registration_answer(&requester, response, turn),
+            (requester, Some((_, response))) => self.on_registration_answer(&requester, response, turn),
             (requester, None) => self.local_broker.on_no_answer(&requester, turn.now),
+        }
+    }
+
+    /// Called when the controller supports no version that can express the request.
+    fn on_unsupported_version(&mut self, pending: Pending, turn: &mut Turn<'_>) {
+        let error = ErrorCode::UnsupportedVersion;
+        match pending.requester {
+            Requester::Caller(caller) => self.answer_refusal(caller, &pending.request, error, turn),
+            Requester::Registration => self.on_request_refused("registration", error.code(), turn),
+            Requester::Heartbeat => self.on_request_refused("heartbeat", error.code(), turn),
+            Requester::ControllerRegistration => self.local_broker.on_no_answer(&pending.requester, turn.now),
         }
     }
 
@@ -309,13 +313,17 @@ impl Quorum {
         caller: Caller,
         request: &Request,
         response: EnvelopeResponse,
+        version: i16,
         turn: &mut Turn<'_>,
     ) {
         if response.error_code != 0 {
             return self.answer_refusal(caller, request, ErrorCode::UnknownServerError, turn);
         }
-        match envelope::unwrap_answer(response, request.api_key(), caller.version()) {
-            Ok(response) => self.answer_when_applied(caller, request, response, turn),
+        match envelope::unwrap_answer(response, request.api_key(), version) {
+            Ok(mut response) => {
+                envelope::raise_answer(&mut response, caller.version());
+                self.answer_when_applied(caller, request, response, turn);
+            }
             Err(_) => self.answer_refusal(caller, request, ErrorCode::UnknownServerError, turn),
         }
     }

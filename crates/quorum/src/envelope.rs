@@ -15,6 +15,8 @@ use protocol::{
 
 /// Version of the serialized principal.
 const PRINCIPAL_VERSION: i16 = 0;
+/// From this version on, an UpdateFeatures response has one error instead of a result for each feature.
+const SINGLE_FEATURE_ERROR_FROM: i16 = 2;
 
 /// Identifies the client behind a forwarded request, and holds the request header fields needed to encode the response.
 #[derive(Clone, Debug)]
@@ -132,9 +134,21 @@ pub(super) fn unwrap_answer(
     Response::decode(api_key, api_version, &mut reader)
 }
 
+/// Keeps the errors of a response that an older controller has given in a lower version than the client's.
+pub(super) fn raise_answer(response: &mut Response, client_version: i16) {
+    if let Response::UpdateFeatures(response) = response
+        && client_version >= SINGLE_FEATURE_ERROR_FROM
+        && let Some(failed) = response.results.iter().find(|result| result.error_code != 0)
+    {
+        response.error_code = failed.error_code;
+        response.error_message = failed.error_message.clone();
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse};
+    use protocol::messages::update_features_response::UpdatableFeatureResult;
+    use protocol::messages::{DeleteTopicsRequest, DeleteTopicsResponse, UpdateFeaturesResponse};
 
     use super::*;
     use actor::event::{ConnectionId, ListenerId};
@@ -170,6 +184,24 @@ mod tests {
             let Response::Envelope(answer) = wrap_answer(&inner, &answer) else { panic!() };
             let answer = unwrap_answer(answer, inner.api_key, inner.api_version);
             assert!(matches!(answer, Ok(Response::DeleteTopics(answer)) if answer.throttle_time_ms == 9));
+        }
+    }
+
+    #[test]
+    fn the_error_of_one_feature_reaches_a_client_whose_version_has_no_results() {
+        let invalid = ErrorCode::InvalidUpdateVersion.code();
+        for (codes, client_version, expected) in
+            [([0, invalid], 2, invalid), ([0, 0], 2, 0), ([0, invalid], 1, 0)]
+        {
+            let results = codes.map(|error_code| UpdatableFeatureResult { error_code, ..Default::default() });
+            let mut response = Response::UpdateFeatures(UpdateFeaturesResponse {
+                results: results.into(),
+                ..Default::default()
+            });
+            raise_answer(&mut response, client_version);
+            assert!(
+                matches!(response, Response::UpdateFeatures(response) if response.error_code == expected)
+            );
         }
     }
 

@@ -217,7 +217,7 @@ impl Quorum {
         }
     }
 
-    fn on_request_refused(&mut self, request: &str, code: i16, turn: &mut Turn<'_>) {
+    pub(super) fn on_request_refused(&mut self, request: &str, code: i16, turn: &mut Turn<'_>) {
         let error = ErrorCode::from(code);
         self.retry_refused_request(
             code,

@@ -8,11 +8,9 @@ use protocol::{
     Str, Versions, Writer,
 };
 
-use super::HeaderTags;
+use super::{HeaderTags, older_versions};
 
 const SOFTWARE_NAME: &str = "barnabas";
-/// From this version of Fetch on, the follower's id is in `replica_state` instead of `replica_id`.
-const REPLICA_STATE_FROM: i16 = 15;
 
 /// How the peer has answered ApiVersions.
 pub(super) enum ApiVersionsAnswer {
@@ -38,12 +36,7 @@ pub(super) fn encode_with_tags(
     correlation_id: i32,
     client_id: &str,
 ) -> Result<Vec<Chunk>, EncodeError> {
-    if let Request::Fetch(fetch) = &mut request
-        && version < REPLICA_STATE_FROM
-    {
-        fetch.replica_id = fetch.replica_state.replica_id;
-        fetch.replica_state = Default::default();
-    }
+    older_versions::adapt(&mut request, version);
     let header = RequestHeader {
         api_key: request.api_key().code(),
         api_version: version,

@@ -7,6 +7,7 @@
 
 mod frames;
 mod header_tags;
+mod older_versions;
 mod peer;
 #[cfg(test)]
 mod tests;
@@ -74,7 +75,7 @@ pub enum Failure {
 pub struct Done<T> {
     pub token: T,
     pub peer: NodeId,
-    /// The response and its version.
+    /// The response and its version. For an Envelope, this is the version of the response inside it.
     pub result: Result<(i16, Response), Failure>,
 }
 

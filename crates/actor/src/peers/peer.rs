@@ -8,7 +8,7 @@ use protocol::{ApiKey, Chunk, Request, Response, Versions};
 use types::NodeId;
 
 use super::frames::{self, ApiVersionsAnswer};
-use super::{Done, Failure, HeaderTags, PeerSettings};
+use super::{Done, Failure, HeaderTags, PeerSettings, older_versions};
 use crate::event::{Address, ConnectionId};
 
 #[derive(Debug)]
@@ -50,6 +50,8 @@ struct Sent<T> {
     correlation_id: i32,
     api_key: ApiKey,
     version: i16,
+    /// The version of the request inside an Envelope. For other requests it equals `version`.
+    inner_version: i16,
 }
 
 type Ended<T> = (T, Result<(i16, Response), Failure>);
@@ -151,20 +153,31 @@ impl<T> Peer<T> {
 
     fn write_requests(&mut self, connection: ConnectionId, settings: &PeerSettings) -> PeerOutput<T> {
         let mut output = PeerOutput::nothing();
-        while let Some(Unsent { request, tags, token, deadline_us }) = self.unsent.pop_front() {
+        while let Some(Unsent { mut request, tags, token, deadline_us }) = self.unsent.pop_front() {
             let api_key = request.api_key();
             let correlation_id = self.next_correlation_id();
             let version = frames::common_version(api_key, &self.versions);
             let encoded = version.and_then(|version| {
+                let inner_version = match &mut request {
+                    Request::Envelope(envelope) => older_versions::adapt_envelope(envelope, &self.versions)?,
+                    _ => version,
+                };
                 let client_id = &settings.client_id;
                 let chunks =
                     frames::encode_with_tags(request, &tags, version, correlation_id, client_id).ok()?;
-                Some((version, chunks))
+                Some((version, inner_version, chunks))
             });
             match encoded {
-                Some((version, chunks)) => {
+                Some((version, inner_version, chunks)) => {
                     output.frames.push((connection, chunks));
-                    self.sent.push_back(Sent { token, deadline_us, correlation_id, api_key, version });
+                    self.sent.push_back(Sent {
+                        token,
+                        deadline_us,
+                        correlation_id,
+                        api_key,
+                        version,
+                        inner_version,
+                    });
                 }
                 None => output.done.push((token, Err(Failure::UnsupportedVersion))),
             }
@@ -203,9 +216,10 @@ impl<T> Peer<T> {
             return PeerOutput::broken("the peer sent a response without a request");
         };
         match frames::decode(frame, sent.api_key, sent.version, sent.correlation_id) {
-            Ok(response) => {
-                PeerOutput { done: vec![(sent.token, Ok((sent.version, response)))], ..PeerOutput::nothing() }
-            }
+            Ok(response) => PeerOutput {
+                done: vec![(sent.token, Ok((sent.inner_version, response)))],
+                ..PeerOutput::nothing()
+            },
             Err(reason) => {
                 let done = vec![(sent.token, Err(Failure::Disconnected))];
                 PeerOutput { done, ..PeerOutput::broken(reason) }

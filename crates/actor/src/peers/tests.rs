@@ -2,8 +2,11 @@
 
 use bytes::Bytes;
 use platform::{Random, Time};
+use protocol::messages::alter_partition_request::{BrokerState, PartitionData, TopicData};
 use protocol::messages::{
-    ApiVersionsRequest, ApiVersionsResponse, MetadataRequest, MetadataResponse, VoteRequest,
+    AlterPartitionReassignmentsRequest, AlterPartitionRequest, ApiVersionsRequest, ApiVersionsResponse,
+    BrokerHeartbeatRequest, EnvelopeRequest, EnvelopeResponse, MetadataRequest, MetadataResponse,
+    VoteRequest,
 };
 use protocol::{
     ApiKey, Listener, Request, RequestHeader, Response, ResponseHeader, Versions, Writer, api_versions,
@@ -63,6 +66,13 @@ impl Asker {
         frames.map(|chunks| header(&chunks)).collect()
     }
 
+    fn last_request(&mut self) -> Option<(RequestHeader, Request)> {
+        match self.effects.pop()? {
+            Effect::Request { chunks, .. } => Some(decode(frame(&chunks))),
+            _ => None,
+        }
+    }
+
     fn done(&mut self) -> Vec<(u32, Result<i16, Failure>)> {
         let done = self.peers.take_done().into_iter();
         done.map(|Done { token, result, .. }| (token, result.map(|(version, _)| version))).collect()
@@ -78,13 +88,25 @@ impl Asker {
 }
 
 fn header(chunks: &[protocol::Chunk]) -> RequestHeader {
+    decode(frame(chunks)).0
+}
+
+fn decode(frame: Bytes) -> (RequestHeader, Request) {
+    let (header, mut reader) = RequestHeader::from_frame(frame).expect("a header");
+    let api_key = ApiKey::try_from(header.api_key).expect("a known API");
+    let request = Request::decode(api_key, header.api_version, &mut reader).expect("a request");
+    (header, request)
+}
+
+/// A frame without its size.
+fn frame(chunks: &[protocol::Chunk]) -> Bytes {
     let mut bytes = Vec::new();
     for chunk in chunks {
         if let protocol::Chunk::Bytes(part) = chunk {
             bytes.extend_from_slice(part);
         }
     }
-    RequestHeader::from_frame(Bytes::from(bytes).slice(4..)).expect("a request").0
+    Bytes::from(bytes).slice(4..)
 }
 
 fn answer(header: &RequestHeader, response: &Response, version: i16) -> Bytes {
@@ -142,6 +164,59 @@ fn a_request_fails_if_the_peer_supports_no_version_of_it() {
         asker.send(0, request, 1);
         asker.connect(versions);
         assert_eq!(asker.done(), [(1, Err(Failure::UnsupportedVersion))]);
+    }
+}
+
+#[test]
+fn requests_are_rewritten_for_an_older_controller() {
+    let heartbeat = |cordoned_log_dirs| {
+        Request::from(BrokerHeartbeatRequest { broker_id: 1, cordoned_log_dirs, ..Default::default() })
+    };
+    let alter = |partition| {
+        let topics = vec![TopicData { partitions: vec![partition], ..Default::default() }];
+        Request::from(AlterPartitionRequest { topics, ..Default::default() })
+    };
+    let members = vec![BrokerState { broker_id: 3, broker_epoch: 9 }];
+    let with_epochs = PartitionData { new_isr_with_epochs: members, ..Default::default() };
+    let without_epochs = PartitionData { new_isr: vec![3], ..Default::default() };
+    for (request, version, expected) in [
+        (heartbeat(Some(Vec::new())), 1, heartbeat(None)),
+        (heartbeat(Some(Vec::new())), 2, heartbeat(Some(Vec::new()))),
+        (alter(with_epochs.clone()), 2, alter(without_epochs)),
+        (alter(with_epochs.clone()), 3, alter(with_epochs)),
+    ] {
+        let mut asker = Asker::new();
+        asker.send(0, request, 1);
+        asker.connect(&[(expected.api_key(), Versions::new(0, version))]);
+        assert_eq!(asker.last_request().map(|(_, request)| request), Some(expected), "version {version}");
+    }
+}
+
+#[test]
+fn a_forwarded_request_gets_a_version_that_the_controller_supports() {
+    let reassign = ApiKey::AlterPartitionReassignments;
+    // Version 0 cannot forbid a change of the replication factor.
+    for (listed, allow_replication_factor_change, expected) in [
+        ((reassign, Versions::new(0, 1)), false, Ok(1)),
+        ((reassign, Versions::new(0, 0)), true, Ok(0)),
+        ((reassign, Versions::new(0, 0)), false, Err(Failure::UnsupportedVersion)),
+        (METADATA[0], false, Ok(1)),
+    ] {
+        let inner = Request::from(AlterPartitionReassignmentsRequest {
+            allow_replication_factor_change,
+            ..Default::default()
+        });
+        let request_data = frame(&super::encode_request(inner.clone(), 1, 0, "admin").expect("encoded"));
+        let mut asker = Asker::new();
+        asker.send(0, EnvelopeRequest { request_data, ..Default::default() }.into(), 1);
+        let connection = asker.connect(&[(ApiKey::Envelope, Versions::new(0, 0)), listed]);
+        if let Some((header, Request::Envelope(envelope))) = asker.last_request() {
+            let (inner_header, sent) = decode(envelope.request_data);
+            assert_eq!((Ok(inner_header.api_version), sent), (expected, inner));
+            let bytes = answer(&header, &Response::Envelope(EnvelopeResponse::default()), 0);
+            asker.event(1, Event::Frame { connection, bytes });
+        }
+        assert_eq!(asker.done(), [(1, expected)]);
     }
 }
 
