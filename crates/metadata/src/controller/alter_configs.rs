@@ -228,6 +228,11 @@ impl Controller {
         if is_planted(Planted::RefusedConfigsWritten) {
             batch.records.append(&mut records);
         }
+        // Another release of Kafka may have stored names that this one lacks, such as `message.format.version`. They stay
+        // for a rollback, and must not block other changes.
+        if scope != Scope::Broker {
+            merged.retain(|name, _| changed.contains(name.as_str()) || lookup(scope, name).is_some());
+        }
         resource::validate(scope, &resource.name, &merged, &self.config.file)?;
         self.check_existence(scope, resource)?;
         if scope == Scope::Broker {

@@ -8,6 +8,7 @@ mod elr_changes;
 mod every_config;
 mod fuzz;
 mod harness;
+mod inherited_configs;
 mod kafka_log;
 mod manual;
 mod mirrors;
