@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail};
 use testkit::free_port;
 
-use crate::support::subject::{Kind, Settings, Subject, binary};
+use crate::support::subject::{KafkaRelease, Kind, Settings, Subject, binary};
 use crate::support::{install, launch};
 
 pub const CLUSTER_ID: &str = "QmFybmFiYXMgcXVvcnVtIQ";
@@ -105,6 +105,17 @@ impl Nodes {
         voters: Voters,
         properties: &[(&str, &str)],
     ) -> Result<Nodes> {
+        Nodes::format_with(KafkaRelease::default(), folder, kinds, voters, properties)
+    }
+
+    /// Like `format`, with a chosen release for Kafka's nodes and tools.
+    pub fn format_with(
+        kafka_release: KafkaRelease,
+        folder: &Path,
+        kinds: &[Kind],
+        voters: Voters,
+        properties: &[(&str, &str)],
+    ) -> Result<Nodes> {
         let ports: Vec<(u16, u16)> = kinds.iter().map(|_| (free_port(), free_port())).collect();
         let controllers: Vec<String> = ports.iter().map(|(_, port)| format!("127.0.0.1:{port}")).collect();
         let with_ids = (1..).zip(&controllers).map(|(id, address)| format!("{id}@{address}"));
@@ -118,6 +129,7 @@ impl Nodes {
                 .property("advertised.listeners", &listeners)
                 .property("barnabas.metrics.listener", "");
             settings.port = port;
+            settings.kafka_release = kafka_release;
             settings = match voters {
                 Voters::Static => settings
                     .property("controller.quorum.bootstrap.servers", "")

@@ -39,10 +39,38 @@ impl Kind {
     }
 }
 
+/// The release that runs where the kind is [`Kind::Kafka`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum KafkaRelease {
+    #[value(name = "3.9", alias = "3.9.1")]
+    V39,
+    #[default]
+    #[value(name = "4.3", alias = "4.3.1")]
+    V43,
+    #[value(name = "4.4", alias = "4.4.0")]
+    V44,
+}
+
+impl KafkaRelease {
+    fn class_path(self) -> Result<String> {
+        match self {
+            KafkaRelease::V39 => install::java("kafka-3.9", &[]),
+            KafkaRelease::V43 => install::kafka_class_path(),
+            KafkaRelease::V44 => install::java("kafka-4.4", &[]),
+        }
+    }
+
+    /// Whether a new cluster has share groups and the consumer protocol of KIP-848.
+    pub fn has_new_groups(self) -> bool {
+        self != KafkaRelease::V39
+    }
+}
+
 /// How to start a broker.
 #[derive(Clone, Debug)]
 pub struct Settings {
     pub kind: Kind,
+    pub kafka_release: KafkaRelease,
     pub folder: PathBuf,
     pub port: u16,
     /// Broker properties that override those common to all tests.
@@ -77,6 +105,7 @@ impl Settings {
         let java = JAVA_SMALL.iter().map(|&option| option.to_owned()).collect();
         Ok(Settings {
             kind,
+            kafka_release: KafkaRelease::default(),
             folder,
             port: free_port(),
             properties: Vec::new(),
@@ -186,7 +215,7 @@ impl Settings {
             .args(&self.java)
             .arg(format!("-Dlog4j2.configurationFile={}", logging.display()))
             .arg("-cp")
-            .arg(install::kafka_class_path()?)
+            .arg(self.kafka_release.class_path()?)
             .arg(class);
         Ok(command)
     }

@@ -2,10 +2,15 @@
 //! and then does a rolling downgrade. A group reads after each step, and must get every record once and in order. With
 //! `--from-kafka` the old nodes are Apache Kafka, so the run follows the steps of `docs/operations/migrate-from-kafka.md`.
 
+mod forwarding;
+mod java_program;
+mod kafka_clients;
+mod share_group;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -14,12 +19,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 
+use self::kafka_clients::KafkaClients;
 use crate::support::connector_programs;
 use crate::support::install::quietly;
 use crate::support::process::Process;
 use crate::support::quorum_nodes::{Node, Nodes, Voters, call, tool};
 use crate::support::shell::{cargo, root};
-use crate::support::subject::{self, Kind, binary};
+use crate::support::subject::{self, KafkaRelease, Kind, binary};
 
 /// The commits of the releases.
 const FIRST_RELEASE: &str = "6e75d88";
@@ -31,6 +37,19 @@ const PROPERTIES: &[(&str, &str)] = &[
     ("transaction.state.log.replication.factor", "3"),
     ("group.initial.rebalance.delay.ms", "0"),
     ("log.cleaner.backoff.ms", "500"),
+];
+/// More properties for a run with Kafka. The internal topics are small, because the JVMs share few cores.
+const KAFKA_PROPERTIES: &[(&str, &str)] = &[
+    ("offsets.topic.num.partitions", "6"),
+    ("transaction.state.log.num.partitions", "6"),
+    ("share.coordinator.state.topic.num.partitions", "6"),
+    ("share.coordinator.state.topic.replication.factor", "3"),
+    ("share.coordinator.state.topic.min.isr", "2"),
+    // Each program then has to load snapshots that the other has written.
+    ("metadata.log.max.record.bytes.between.snapshots", "4096"),
+    ("share.coordinator.snapshot.update.records.per.snapshot", "3"),
+    // From half of this limit on, Kafka delivers records in smaller batches.
+    ("group.share.delivery.count.limit", "10"),
 ];
 /// The number of distinct keys in the compacted topic. Record `n` has the key `n % KEYS`.
 const KEYS: u64 = 20;
@@ -47,22 +66,26 @@ pub struct Upgrade {
     /// The binary of that release [default: built from its commit]
     #[arg(long)]
     old: Option<PathBuf>,
-    /// Begin and end with Apache Kafka instead of the last release: docs/operations/migrate-from-kafka.md
-    #[arg(long, conflicts_with_all = ["old", "from"])]
-    from_kafka: bool,
+    /// Begin and end with Apache Kafka, by default 4.3, instead of the last release: docs/operations/migrate-from-kafka.md
+    #[arg(long, value_enum, value_name = "RELEASE", num_args = 0..=1, default_missing_value = "4.3")]
+    #[arg(conflicts_with_all = ["old", "from"])]
+    from_kafka: Option<KafkaRelease>,
+    /// List the voters in controller.quorum.voters, as clusters from before Kafka 3.9 do
+    #[arg(long)]
+    static_quorum: bool,
 }
 
 /// The program that a node runs.
 #[derive(Debug)]
 enum Program {
-    Kafka,
+    Kafka(KafkaRelease),
     Barnabas(PathBuf),
 }
 
 impl Program {
     fn kind(&self) -> Kind {
         match self {
-            Program::Kafka => Kind::Kafka,
+            Program::Kafka(_) => Kind::Kafka,
             Program::Barnabas(_) => Kind::Barnabas,
         }
     }
@@ -81,22 +104,13 @@ impl Program {
 impl Upgrade {
     pub fn run(self) -> Result<()> {
         subject::build(Kind::Barnabas)?;
-        let old = if self.from_kafka {
-            Program::Kafka
-        } else {
-            Program::Barnabas(self.old.map_or_else(|| build_release(&self.from), Ok)?)
+        let old = match self.from_kafka {
+            Some(release) => Program::Kafka(release),
+            None => Program::Barnabas(self.old.clone().map_or_else(|| build_release(&self.from), Ok)?),
         };
         let folder = root().join("target/upgrade");
-        if folder.exists() {
-            fs::remove_dir_all(&folder)?;
-        }
-        let mut nodes = Nodes::format(&folder, &[old.kind(); 3], Voters::Initial, PROPERTIES)?;
-        for node in &mut nodes.0 {
-            tool(&["check-config", &node.settings.prepare()?.to_string_lossy()])?;
-            old.start(node)?;
-        }
+        let mut nodes = self.start_cluster(&old, &folder)?;
         let servers = nodes.bootstrap(None);
-        nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
         for topic in ["numbers", "committed", "table --config cleanup.policy=compact --config segment.ms=500"]
         {
             call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
@@ -105,13 +119,18 @@ impl Upgrade {
         let has_transactions = self.from != FIRST_RELEASE;
         let commit_with_old = || if has_transactions { commit_transactions(&servers) } else { Ok(0) };
         let committed_before = commit_with_old()?;
+        let mut clients =
+            self.from_kafka.map(|release| KafkaClients::start(&mut nodes, release, &folder)).transpose()?;
         let is_done = AtomicBool::new(false);
         let (read, written) = thread::scope(|scope| {
             let producer = scope.spawn(|| produce(&servers, &is_done));
-            let read = there_and_back(&mut nodes, &old);
+            let read = there_and_back(&mut nodes, &old, &mut clients);
             is_done.store(true, Ordering::Relaxed);
             anyhow::Ok((read?, producer.join().expect("the producer does not panic")?))
         })?;
+        if let Some(clients) = clients {
+            clients.finish(&mut nodes)?;
+        }
         read_numbers(&servers, GROUP, read, written - read)?;
         check_topics(&servers, written, committed_before + TRANSACTIONAL_RECORDS + commit_with_old()?)?;
         println!(
@@ -122,6 +141,27 @@ impl Upgrade {
             Program::Barnabas(old) if self.from != FIRST_RELEASE => connector_programs::test_upgrade(&old),
             _ => Ok(()),
         }
+    }
+
+    /// Formats three nodes with the default feature levels of `old`, and waits for their brokers.
+    fn start_cluster(&self, old: &Program, folder: &Path) -> Result<Nodes> {
+        if folder.exists() {
+            fs::remove_dir_all(folder)?;
+        }
+        let mut properties = PROPERTIES.to_vec();
+        if self.from_kafka.is_some() {
+            properties.extend(KAFKA_PROPERTIES);
+        }
+        let voters = if self.static_quorum { Voters::Static } else { Voters::Initial };
+        let release = self.from_kafka.unwrap_or_default();
+        let mut nodes = Nodes::format_with(release, folder, &[old.kind(); 3], voters, &properties)?;
+        for node in &mut nodes.0 {
+            tool(&["check-config", &node.settings.prepare()?.to_string_lossy()])?;
+            old.start(node)?;
+        }
+        let servers = nodes.bootstrap(None);
+        nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
+        Ok(nodes)
     }
 }
 
@@ -154,42 +194,56 @@ fn commit_transactions(servers: &str) -> Result<usize> {
 }
 
 /// Upgrades the cluster and downgrades it again. Returns how many numbers the consumer group has read.
-fn there_and_back(nodes: &mut Nodes, old: &Program) -> Result<u64> {
+fn there_and_back(nodes: &mut Nodes, old: &Program, clients: &mut Option<KafkaClients>) -> Result<u64> {
     let (servers, mut read) = (nodes.bootstrap(None), 0);
     let before = finalized_levels(nodes)?;
-    roll(nodes, &Program::Barnabas(binary()?), &mut read)?;
+    println!("    feature levels: {before:?}");
+    let has_new_groups = !matches!(old, Program::Kafka(release) if !release.has_new_groups());
+    ensure!(before.contains_key("group.version") == has_new_groups, "unexpected features: {before:?}");
+    roll(nodes, &Program::Barnabas(binary()?), &mut read, clients)?;
     let after = finalized_levels(nodes)?;
     ensure!(before == after, "the upgrade has changed the feature levels from {before:?} to {after:?}");
     // The group becomes a consumer group. A second group stays one, so that the old release must convert it.
-    read_numbers(&servers, &format!("{GROUP} {NEW_PROTOCOL}"), read, READ_PER_STEP)?;
+    let (protocol, group_type) = if has_new_groups { (NEW_PROTOCOL, "consumer") } else { ("", "classic") };
+    read_numbers(&servers, &format!("{GROUP} {protocol}"), read, READ_PER_STEP)?;
     read += READ_PER_STEP;
-    read_numbers(&servers, &format!("--group converted {NEW_PROTOCOL}"), 0, READ_PER_STEP)?;
-    let listed = call(&servers, "kafka-consumer-groups --list --type consumer")?;
-    ensure!(listed.contains("converted"), "the group does not use the consumer protocol:\n{listed}");
+    read_numbers(&servers, &format!("--group converted {protocol}"), 0, READ_PER_STEP)?;
+    let listed = call(&servers, &format!("kafka-consumer-groups --list --type {group_type}"))?;
+    ensure!(listed.contains("converted"), "the group does not use the {group_type} protocol:\n{listed}");
     commit_transactions(&servers)?;
     nodes.until("a cleaned log", |_| {
         let first = call(&servers, "kafka-console-consumer --topic table --from-beginning --max-messages 1")?;
         Ok((first.trim() != "0").then_some(()))
     })?;
-    roll(nodes, old, &mut read)?;
+    roll(nodes, old, &mut read, clients)?;
+    let after = finalized_levels(nodes)?;
+    ensure!(before == after, "the way back has changed the feature levels from {before:?} to {after:?}");
     read_numbers(&servers, "--group converted", READ_PER_STEP, READ_PER_STEP)?;
     Ok(read)
 }
 
-/// Each feature with its level. A controller is asked, because brokers list only the features that they serve.
-fn finalized_levels(nodes: &Nodes) -> Result<Vec<String>> {
+/// Each enabled feature with its level. A controller is asked, because brokers list only the features that they serve.
+fn finalized_levels(nodes: &Nodes) -> Result<BTreeMap<String, String>> {
     let controller = format!("127.0.0.1:{}", nodes.0[0].controller_port);
     let described = tool(&["kafka-features", "--bootstrap-controller", &controller, "describe"])?;
     let words: Vec<&str> = described.split_whitespace().collect();
     let wanted = words.windows(2).filter(|pair| ["Feature:", "FinalizedVersionLevel:"].contains(&pair[0]));
-    let levels: Vec<String> = wanted.map(|pair| pair[1].to_owned()).collect();
-    ensure!(levels.iter().any(|word| word == "group.version"), "group.version is missing in:\n{described}");
+    let values: Vec<&str> = wanted.map(|pair| pair[1]).collect();
+    // A program also lists the features that only it supports, with level 0.
+    let enabled = values.chunks_exact(2).filter(|pair| pair[1] != "0");
+    let levels: BTreeMap<_, _> = enabled.map(|pair| (pair[0].to_owned(), pair[1].to_owned())).collect();
+    ensure!(levels.contains_key("metadata.version"), "metadata.version is missing in:\n{described}");
     Ok(levels)
 }
 
 /// Restarts each node with the binary `program`. One node is killed instead of shut down, so that `program` has to
 /// recover that node's logs.
-fn roll(nodes: &mut Nodes, program: &Program, read: &mut u64) -> Result<()> {
+fn roll(
+    nodes: &mut Nodes,
+    program: &Program,
+    read: &mut u64,
+    clients: &mut Option<KafkaClients>,
+) -> Result<()> {
     let servers = nodes.bootstrap(None);
     for id in 1..=3 {
         read_numbers(&servers, GROUP, *read, READ_PER_STEP)?;
@@ -211,6 +265,9 @@ fn roll(nodes: &mut Nodes, program: &Program, read: &mut u64) -> Result<()> {
         nodes.until("a quorum without lag", |nodes| {
             Ok(nodes.describe(None)?.iter().all(|replica| replica.lag == 0).then_some(()))
         })?;
+        if let Some(clients) = clients {
+            clients.step(nodes)?;
+        }
     }
     Ok(())
 }
