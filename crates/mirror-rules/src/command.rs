@@ -25,6 +25,9 @@ pub enum Command {
     Truncate { at: Position, offset: i64 },
     /// Aborts the open transactions of a topic that is stopping, and waits until the whole log is committed.
     Finish,
+    /// As `Describe`, but refused unless the topic is copying and the high watermark is certain. So the high watermark
+    /// never covers a record of a producer, even if the sender has not learned of an ending.
+    DescribeCopied,
 }
 
 impl Command {
@@ -35,6 +38,7 @@ impl Command {
             Command::Append { at, log_start_offset } => (1, at, log_start_offset),
             Command::Truncate { at, offset } => (2, at, offset),
             Command::Finish => (3, nowhere, -1),
+            Command::DescribeCopied => (4, nowhere, -1),
         };
         let parts: [&[u8]; 5] =
             [&[kind], &at.end_offset.to_be_bytes(), &at.epoch.to_be_bytes(), &offset.to_be_bytes(), batches];
@@ -54,6 +58,7 @@ impl Command {
             1 => return Some((Command::Append { at, log_start_offset: offset }, batches)),
             2 if offset >= 0 => Command::Truncate { at, offset },
             3 => Command::Finish,
+            4 => Command::DescribeCopied,
             _ => return None,
         };
         batches.is_empty().then_some((command, batches))

@@ -1,11 +1,13 @@
 //! Mirrors without I/O: their state in the metadata, the commands with which a mirror writes to a partition, and the
-//! rule that finds out whether a copy can continue (decision 0031).
+//! rules by which it copies and promotes (decision 0031). The service and the simulator share these rules.
 
 #![warn(clippy::disallowed_methods, clippy::disallowed_types)]
 
 mod alignment;
 pub mod command;
+pub mod copying;
 pub mod keys;
+pub mod promotion;
 pub mod state;
 #[cfg(test)]
 mod tests;

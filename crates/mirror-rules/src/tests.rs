@@ -1,4 +1,4 @@
-//! The formats, and the rule of alignment.
+//! The formats, and the rules of alignment and promotion.
 
 use testkit::fuzzing::{each_seed, mutate};
 use types::Uuid;
@@ -35,6 +35,17 @@ fn a_copy_continues_only_while_it_is_a_prefix() {
 }
 
 #[test]
+fn a_copy_is_complete_when_it_has_committed_all_of_the_source() {
+    use promotion::Completeness::*;
+    for (copy, high_watermark, expected) in
+        [(at(9, 1), 9, Complete), (at(9, 1), 8, Lagging), (at(5, 1), 5, Lagging), (at(9, 2), 9, Diverged)]
+    {
+        let source = SourceLog { offsets: 0..9, epoch_end: Some(at(9, 1)), has_other_record: false };
+        assert_eq!(promotion::completeness(copy, high_watermark, &source), expected, "{copy:?}");
+    }
+}
+
+#[test]
 fn no_topic_takes_producers_without_stopping_first() {
     for from in Phase::ALL.map(Some).into_iter().chain([None]) {
         assert_eq!(Phase::Stopped.may_follow(from), from == Some(Phase::Stopping), "{from:?}");
@@ -60,6 +71,7 @@ fn fuzz_commands_and_state() {
             (Command::Append { at: position, log_start_offset: offset }, b"batches"),
             (Command::Truncate { at: position, offset }, b""),
             (Command::Finish, b""),
+            (Command::DescribeCopied, b""),
         ] {
             let bytes = command.encode(batches);
             assert_eq!(Command::decode(&bytes), Some((command, batches)));

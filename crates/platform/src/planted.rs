@@ -644,6 +644,32 @@ pub enum Planted {
     LineageIgnored,
     /// ListOffsets gives the first offset of the newest remote segment as the latest tiered offset.
     TieredOffsetIsSegmentStart,
+    /// A leader carries out a mirror's Append at any position of its log.
+    MirrorPositionIgnored,
+    /// A mirror compares only the offsets of its copy and the source, not their histories.
+    MirrorEpochIgnored,
+    /// A producer may write to a copy that is being promoted.
+    MirrorAcceptsProducers,
+    /// A copy keeps a transaction open whose marker the source has deleted before it was copied.
+    MirrorKeepsSkippedTransaction,
+    /// A mirror commits a group's offset that is beyond the end of the copy.
+    MirrorOffsetNotClamped,
+    /// A coordinator that has not learned of an ending goes on to copy offsets.
+    MirrorOffsetsAfterEnding,
+    /// A promotion does not wait until the copy is complete.
+    PromotionIgnoresLag,
+    /// A promotion does not wait until the source gets no more records.
+    PromotionIgnoresRecords,
+    /// A promotion does not wait until the source's groups commit no more offsets.
+    PromotionIgnoresCommits,
+    /// A promotion does not wait for the source's open transactions.
+    PromotionIgnoresTransactions,
+    /// The end of a mirror does not abort the open transactions of the copy.
+    EndingKeepsTransactions,
+    /// The end of a mirror does not raise the leader epochs.
+    EndingKeepsEpoch,
+    /// A cluster with a mirror goes on to give out the producer ids that its source uses too.
+    ProducerIdsNotSeparated,
 }
 
 #[cfg(feature = "planted")]

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use client::{Admin, Committed, ErrorCode, GroupFilter, TopicPartition};
 use futures_util::{StreamExt, TryStreamExt, stream};
+use mirror_rules::command::Command;
+use mirror_rules::copying::group_offset;
 use protocol::messages::DescribeClusterRequest;
 
-use crate::requests::{self, Bound};
+use crate::requests::{self, Written};
 use crate::{Destination, Error, MirroredTopic, Result, Settings, Source};
 
 const REQUESTS_IN_FLIGHT: usize = 16;
@@ -107,19 +109,15 @@ pub fn retain_topics(groups: &mut Groups, topics: &[MirroredTopic]) {
     });
 }
 
-/// Commits the offsets that differ. None is beyond the end of its copy, or the group would skip the records that
-/// producers write there after a failover.
+/// Commits the offsets that differ. None is beyond the end of its copy.
 pub async fn write(destination: &Destination, groups: &Groups) -> Result<Vec<Failure>> {
     let own = &destination.admin;
     let partitions: BTreeSet<&TopicPartition> =
         groups.values().flat_map(|group| group.offsets.keys()).collect();
-    let ends = requests::offsets_at_leaders(
-        &own.cluster,
-        partitions.into_iter().cloned(),
-        Bound::HighWatermark,
-        RETRY_TIME,
-    )
-    .await;
+    // ListOffsets would count the new producers' records if this broker has not learned of an ending.
+    let describe = bytes::Bytes::from(Command::DescribeCopied.encode(&[]));
+    let wanted = partitions.into_iter().map(|name| (name.clone(), describe.clone())).collect();
+    let ends = requests::at_leaders(&own.cluster, wanted, RETRY_TIME, requests::run_commands).await;
     let write = groups.iter().map(async |(name, group)| {
         let error = write_group(own, name, group, &ends).await.err()?;
         let has_members = matches!(error.code(), Some(ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup));
@@ -137,7 +135,7 @@ async fn write_group(
     own: &Admin,
     name: &str,
     group: &Group,
-    ends: &requests::Results<i64>,
+    ends: &requests::Results<Written>,
 ) -> std::result::Result<(), client::Error> {
     let current = offsets_of(own, name, group.is_share).await?;
     let mut changed = BTreeMap::new();
@@ -145,7 +143,10 @@ async fn write_group(
     for (partition, committed) in &group.offsets {
         match &ends[partition] {
             Ok(end) => {
-                let wanted = Committed { offset: committed.offset.min(*end), ..committed.clone() };
+                let wanted = Committed {
+                    offset: group_offset(committed.offset, end.high_watermark),
+                    ..committed.clone()
+                };
                 if current.get(partition) != Some(&wanted) {
                     changed.insert(partition.clone(), wanted);
                 }

@@ -5,9 +5,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use client::TopicPartition;
+use mirror_rules::SourceLog;
 use mirror_rules::command::Command;
+use mirror_rules::promotion::{self, Completeness, QUIET_TIME};
 use mirror_rules::state::Phase;
-use mirror_rules::{Alignment, SourceLog, align};
 use tokio::time::{Instant, sleep};
 
 use super::groups::{self, Groups};
@@ -17,8 +18,6 @@ use crate::error::refuse;
 use crate::requests::{self, Bound, all, at_leaders};
 use crate::{Error, MirroredTopic, Result};
 
-/// For this long, the source must get no record and no commit.
-const QUIET_TIME: Duration = Duration::from_secs(2);
 /// A promotion whose command has ended must not happen by surprise in some later lull. A command that runs asks again.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
 const RETRY_TIME: Duration = Duration::from_secs(1);
@@ -72,7 +71,7 @@ impl Coordinator {
         self.check_unchanged(topics, &ends).await?;
         self.check_complete(&ends).await?;
         let later = self.all_groups(topics).await?;
-        if let Some((name, _)) = later.iter().find(|(name, group)| offsets.get(*name) != Some(group)) {
+        if let Some(name) = promotion::committing_group(&offsets, &later) {
             refuse!("the group {name} still commits offsets in the source");
         }
         if let Some(failure) = groups::write(&mirror.destination, &offsets).await?.into_iter().next() {
@@ -103,17 +102,15 @@ impl Coordinator {
                 .map_err(Error::Source)
         };
         let ends = list(Bound::HighWatermark).await?;
-        if let Some((name, _)) =
-            list(Bound::LastStable).await?.iter().find(|(name, stable)| **stable < ends[*name])
-        {
+        if let Some(name) = promotion::with_open_transaction(&ends, &list(Bound::LastStable).await?) {
             refuse!("{name} has an open transaction in the source");
         }
         Ok(ends)
     }
 
     async fn check_unchanged(&self, topics: &[MirroredTopic], ends: &Ends) -> Result<()> {
-        match self.source_ends(topics).await?.iter().find(|(name, end)| ends[*name] != **end) {
-            Some((name, _)) => refuse!("{name} still gets records in the source"),
+        match promotion::growing_partition(ends, &self.source_ends(topics).await?) {
+            Some(name) => refuse!("{name} still gets records in the source"),
             None => Ok(()),
         }
     }
@@ -147,11 +144,10 @@ impl Coordinator {
                     .get(&name)
                     .is_some_and(|own| contents::differ(*own, originals[&name])),
             };
-            if align(copy.position, &log) == Alignment::Diverged {
-                refuse!("{name} has records that the source has lost");
-            }
-            if copy.high_watermark != log.offsets.end {
-                refuse!("{name} is not copied to its end");
+            match promotion::completeness(copy.position, copy.high_watermark, &log) {
+                Completeness::Complete => {}
+                Completeness::Lagging => refuse!("{name} is not copied to its end"),
+                Completeness::Diverged => refuse!("{name} has records that the source has lost"),
             }
         }
         Ok(())

@@ -5,20 +5,17 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use client::{Cluster, Connection, NodeId, TopicPartition, Uuid};
-use mirror_rules::Position;
-use mirror_rules::command::Command;
+use mirror_rules::copying::{Append, Fetched, plan_append};
 use protocol::ApiKey;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
-use records::{BatchBuilder, BatchError, BatchOptions, Batches};
+use records::BatchError;
 use tokio::time::{Instant, sleep, sleep_until};
-use types::{LeaderEpoch, Offset};
 
 use super::Copier;
-use super::track::{Cursor, FetcherId, Track};
+use super::track::{FetcherId, Track};
 use crate::error::refuse;
 use crate::requests::{self, Asked};
 use crate::{Error, Result, Source};
@@ -44,14 +41,8 @@ struct Wanted {
     fetch_offset: i64,
 }
 
-/// A command, and what it should lead to.
-struct Append {
-    generation: u64,
-    command: Bytes,
-    expected: Position,
-    log_start_offset: i64,
-    skipped: std::ops::Range<i64>,
-}
+/// A command, with the generation of its track.
+type Pending = (u64, Append);
 
 impl Fetcher {
     pub fn new(copier: Rc<Copier>, source: &Source, id: FetcherId) -> Fetcher {
@@ -148,7 +139,7 @@ impl Fetcher {
         &self,
         wanted: &Asked<Wanted>,
         fetched: Result<FetchResponse>,
-    ) -> BTreeMap<TopicPartition, Append> {
+    ) -> BTreeMap<TopicPartition, Pending> {
         let mut appends = BTreeMap::new();
         let response = match fetched {
             Ok(response) => response,
@@ -173,7 +164,7 @@ impl Fetcher {
                 });
             }
         }
-        self.throttle(appends.values().map(|append| append.command.len()).sum());
+        self.throttle(appends.values().map(|(_, append)| append.command.len()).sum());
         appends
     }
 
@@ -183,19 +174,19 @@ impl Fetcher {
         until.set(until.get().max(Instant::now()) + Duration::from_secs_f64(bytes as f64 / rate as f64));
     }
 
-    async fn append(&self, appends: BTreeMap<TopicPartition, Append>) {
+    async fn append(&self, appends: BTreeMap<TopicPartition, Pending>) {
         if appends.is_empty() {
             return;
         }
         let asked =
-            appends.iter().map(|(name, append)| (name.clone(), (-1, append.command.clone()))).collect();
+            appends.iter().map(|(name, (_, append))| (name.clone(), (-1, append.command.clone()))).collect();
         let results = match self.own_connection().await {
             Ok(connection) => requests::run_commands(&connection, &asked).await,
             Err(error) => requests::complete(&asked, Err(client::Error::Disconnected(error.to_string()))),
         };
         for (name, result) in results {
-            let append = &appends[&name];
-            self.copier.update(&name, append.generation, |track| {
+            let (generation, append) = &appends[&name];
+            self.copier.update(&name, *generation, |track| {
                 let written = result?;
                 if written.position != append.expected {
                     // Another process has written, or the broker has not learned of its new epoch yet.
@@ -222,62 +213,32 @@ impl Fetcher {
 }
 
 /// Returns `None` if there is nothing to write.
-fn advance(track: &mut Track, data: &PartitionData) -> Result<Option<Append>> {
+fn advance(track: &mut Track, data: &PartitionData) -> Result<Option<Pending>> {
     client::Error::check(data.error_code, None).map_err(Error::Source)?;
-    let Some(Cursor { position, fetch_offset }) = track.cursor else { return Ok(None) };
+    let Some(cursor) = track.cursor else { return Ok(None) };
     track.on_source_end(data.high_watermark);
-    let mut bytes = data.records.bytes().unwrap_or_default();
-    if fetch_offset > position.end_offset && fetch_offset == data.high_watermark {
-        bytes = empty_batch_before(fetch_offset, position.epoch);
-    }
-    let (size, last) = whole_batches(&bytes)?;
-    // The log start may be a later one that the source reached during the fetch.
-    let log_start_offset = data.log_start_offset.min(fetch_offset);
-    if last.is_none() && (log_start_offset <= track.log_start_offset || fetch_offset > position.end_offset) {
-        track.on_success();
-        return Ok(None);
-    }
-    let expected = last.unwrap_or(position);
-    track.source_epoch = track.source_epoch.max(expected.epoch);
+    let fetched = Fetched {
+        batches: data.records.bytes().unwrap_or_default(),
+        log_start_offset: data.log_start_offset,
+        high_watermark: data.high_watermark,
+    };
+    let append = match plan_append(cursor, track.log_start_offset, &fetched) {
+        Ok(Some(append)) => append,
+        Ok(None) => {
+            track.on_success();
+            return Ok(None);
+        }
+        Err(BatchError::OldMagic(_)) => refuse!(
+            "the source has records in a format from before Kafka 0.11. Wait until they expire or delete them there, \
+             or copy the topic with MirrorMaker 2"
+        ),
+        Err(error) => refuse!("the source has sent a damaged batch: {error}"),
+    };
+    track.source_epoch = track.source_epoch.max(append.expected.epoch);
     if !track.has_epoch() {
         track.restart();
         return Ok(None);
     }
-    // A batch without an epoch leaves that of the log as it is.
-    let expected = Position { epoch: expected.epoch.max(position.epoch), ..expected };
-    track.cursor = Some(Cursor { position: expected, fetch_offset: expected.end_offset });
-    let command = Command::Append { at: position, log_start_offset }.encode(&bytes[..size]).into();
-    let skipped = if position.end_offset > 0 { position.end_offset..fetch_offset } else { 0..0 };
-    Ok(Some(Append { generation: track.generation, command, expected, log_start_offset, skipped }))
-}
-
-/// The size of the complete batches, and the position after them.
-fn whole_batches(bytes: &[u8]) -> Result<(usize, Option<Position>)> {
-    let mut size = 0;
-    let mut last = None;
-    for batch in Batches::new(bytes) {
-        match batch {
-            Ok(batch) => {
-                size += batch.size();
-                last = Some(Position { end_offset: batch.next_offset().0, epoch: batch.leader_epoch().0 });
-            }
-            // The next fetch begins with it.
-            Err(_) if last.is_some() => break,
-            Err(BatchError::OldMagic(_)) => refuse!(
-                "the source has records in a format from before Kafka 0.11. Wait until they expire or delete them there, \
-                 or copy the topic with MirrorMaker 2"
-            ),
-            Err(error) => refuse!("the source has sent a damaged batch: {error}"),
-        }
-    }
-    Ok((size, last))
-}
-
-/// A source that has deleted all its records still has an end offset. This batch takes the copy there.
-fn empty_batch_before(end_offset: i64, epoch: i32) -> Bytes {
-    let base_offset = Offset(end_offset - 1);
-    let options =
-        BatchOptions { base_offset, leader_epoch: LeaderEpoch(epoch.max(0)), ..BatchOptions::default() };
-    let mut batch = BatchBuilder::new(options);
-    batch.set_last_offset(base_offset).and_then(|()| batch.build()).expect("an empty batch is valid")
+    track.cursor = Some(append.next_cursor());
+    Ok(Some((track.generation, append)))
 }

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::NodeId;
-use mirror_rules::Position;
+use mirror_rules::copying::Cursor;
 use tokio::time::Instant;
 
 use crate::{Error, MirroredTopic, ReportLine};
@@ -27,13 +27,6 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 pub struct SourceLeader {
     pub node: NodeId,
     pub epoch: i32,
-}
-
-#[derive(Clone, Copy, Debug)]
-pub struct Cursor {
-    /// The end of the copy, once the command that is on its way has succeeded.
-    pub position: Position,
-    pub fetch_offset: i64,
 }
 
 /// A broker of the source, and one of its fetchers.

@@ -7,6 +7,23 @@ impl Planted {
     pub const IN_STREAMS: &[Planted] =
         &[Planted::RestoreEndsEarly, Planted::LaggingInputNotAwaited, Planted::StoreSavedBeforeCommit];
 
+    /// The planted bugs that apply to a mirror.
+    pub const IN_MIRRORS: &[Planted] = &[
+        Planted::MirrorPositionIgnored,
+        Planted::MirrorEpochIgnored,
+        Planted::MirrorAcceptsProducers,
+        Planted::MirrorKeepsSkippedTransaction,
+        Planted::MirrorOffsetNotClamped,
+        Planted::MirrorOffsetsAfterEnding,
+        Planted::PromotionIgnoresLag,
+        Planted::PromotionIgnoresRecords,
+        Planted::PromotionIgnoresCommits,
+        Planted::PromotionIgnoresTransactions,
+        Planted::EndingKeepsTransactions,
+        Planted::EndingKeepsEpoch,
+        Planted::ProducerIdsNotSeparated,
+    ];
+
     /// The planted bugs that apply to a single node.
     pub const ALONE: &[Planted] = &[
         Planted::AckBeforeFlush,

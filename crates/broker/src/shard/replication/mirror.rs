@@ -7,6 +7,7 @@ use bytes::Bytes;
 use mirror_rules::Position;
 use mirror_rules::command::Command;
 use mirror_rules::state::Phase;
+use platform::{Planted, is_planted};
 use protocol::ErrorCode;
 use records::Batches;
 use storage::{AppendError, FollowerAppended, Log, Marker};
@@ -92,6 +93,9 @@ impl Shard {
         if phase.is_some_and(|phase| phase != Phase::Stopping) {
             partition.log.stored.drop_empty_epoch();
         }
+        if phase == Some(Phase::Promoting) && is_planted(Planted::MirrorAcceptsProducers) {
+            partition.mirror = None;
+        }
     }
 
     /// The result has the position in `base_offset` and `log_append_time_ms`, and the high watermark in `log_start_offset`.
@@ -107,8 +111,16 @@ impl Shard {
         let phase = partition.mirror;
         match command {
             Command::Describe => {}
+            Command::DescribeCopied
+                if phase.is_some_and(Phase::is_copying) || is_planted(Planted::MirrorOffsetsAfterEnding) =>
+            {
+                // As in ListOffsets: a new leader's high watermark can be below what its predecessor has committed.
+                if !partition.replica.has_reached_epoch_start() {
+                    return Err(ErrorCode::OffsetNotAvailable.into());
+                }
+            }
             Command::Append { at, log_start_offset } if phase.is_some_and(Phase::is_copying) => {
-                if at == position {
+                if at == position || is_planted(Planted::MirrorPositionIgnored) {
                     self.append_mirrored(turn, slot, batches, Offset(log_start_offset))?;
                 }
             }
@@ -120,9 +132,8 @@ impl Shard {
             Command::Finish if phase == Some(Phase::Stopping) => {
                 let epoch = partition.replica.leader_epoch;
                 let now_ms = turn.now.wall_ms;
-                self.write_mirrored(turn, slot, |log| {
-                    abort_transactions(log, epoch, Offset(i64::MAX), now_ms)
-                })?;
+                let end_max = Offset(if is_planted(Planted::EndingKeepsTransactions) { 0 } else { i64::MAX });
+                self.write_mirrored(turn, slot, |log| abort_transactions(log, epoch, end_max, now_ms))?;
             }
             // This broker or the sender has old metadata.
             _ => {
@@ -131,7 +142,7 @@ impl Shard {
             }
         }
         let partition = self.mirror_leader(slot)?;
-        let waits = command != Command::Describe;
+        let waits = !matches!(command, Command::Describe | Command::DescribeCopied);
         Ok(Appended {
             log_append_time_ms: partition.position().epoch.into(),
             log_start_offset: partition.replica.high_watermark(),
@@ -160,7 +171,10 @@ impl Shard {
         self.write_mirrored(turn, slot, |log| {
             log.drop_empty_epoch();
             // The markers of open transactions may be among the records that the source has deleted before they were copied.
-            let skipped_to = first.map_or(Offset::ZERO, |first| first.min(log_start));
+            let skipped_to = match first {
+                Some(first) if !is_planted(Planted::MirrorKeepsSkippedTransaction) => first.min(log_start),
+                _ => Offset::ZERO,
+            };
             let aborted = abort_transactions(log, last_epoch, skipped_to, now_ms)?;
             let appended = log.append_as_follower(batches, epoch_max, now_ms)?;
             Ok(FollowerAppended { rolled: aborted.rolled || appended.rolled, ..appended })
