@@ -19,6 +19,8 @@ pub const STEPS: &[&str] = &[
     "sim --seeds 10000 --keep-going",
     "sim --streams --planted",
     "sim --streams --nodes 3 --seeds 1000 --keep-going",
+    "sim --mirror --planted",
+    "sim --mirror --seeds 3000 --keep-going",
     "sim --nodes 3 --first 1000000 --seeds 1000 --keep-going",
     "fuzz",
     "interop quorum",

@@ -32,6 +32,7 @@ mod late_markers;
 mod log_contents;
 mod log_damage;
 mod log_gaps;
+mod mirrors;
 mod model;
 mod mutes;
 mod network;

@@ -38,6 +38,9 @@ struct Arguments {
     /// Run an application of Streams for Rust, in place of the other groups and transactions
     #[arg(long)]
     streams: bool,
+    /// Run two clusters, of which one mirrors the other; without --nodes, each has 1 or 3 nodes
+    #[arg(long, conflicts_with_all = ["streams", "tiered"])]
+    mirror: bool,
     /// Skip the seeds without tiered storage
     #[arg(long)]
     tiered: bool,
@@ -78,6 +81,7 @@ impl Arguments {
             nodes: self.nodes,
             shards: self.shards,
             runs_streams: self.streams,
+            runs_mirror: self.mirror,
             keeps_log: self.log,
             log_path: self.path.clone(),
         }
@@ -109,11 +113,12 @@ fn clock() -> Instant {
     Instant::now()
 }
 
-fn replay_command(seed: u64, &Options { nodes, shards, runs_streams, .. }: &Options) -> String {
+fn replay_command(seed: u64, &Options { nodes, shards, runs_streams, runs_mirror, .. }: &Options) -> String {
     let streams = if runs_streams { " --streams" } else { "" };
+    let mirror = if runs_mirror { " --mirror" } else { "" };
     let nodes = nodes.map(|nodes| format!(" --nodes {nodes}")).unwrap_or_default();
     let shards = shards.map(|shards| format!(" --shards {shards}")).unwrap_or_default();
-    format!("cargo xtask sim --first {seed} --seeds 1 --log{nodes}{shards}{streams}")
+    format!("cargo xtask sim --first {seed} --seeds 1 --log{nodes}{shards}{streams}{mirror}")
 }
 
 /// Installs a panic hook that prints the seed and the command to reproduce it, and then exits the process.

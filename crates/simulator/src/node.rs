@@ -42,6 +42,7 @@ pub const FORMATS_MAX: usize = 2;
 
 /// Settings that all machines of a run share.
 pub struct Cluster {
+    pub id: &'static str,
     pub nodes: usize,
     /// True if the voters are listed in the configuration. Otherwise they are written to the disk when it is formatted.
     pub names_voters: bool,
@@ -246,7 +247,7 @@ impl Machine {
         levels.extend(cluster.has_queue.then(|| (SHARE_VERSION.into(), SHARE_DEAD_LETTERS)));
         let options = FormatOptions {
             node_id: node_id(index),
-            cluster_id: CLUSTER.into(),
+            cluster_id: cluster.id.into(),
             directories: named.clone(),
             metadata_directory: self.directories[0].clone(),
             voters: match cluster.names_voters || index >= cluster.nodes {
@@ -464,7 +465,7 @@ fn node_config(
     let controllers = is_controller.then(|| listener("CONTROLLER", CONTROLLER_PORT, true));
     NodeConfig {
         node_id: node_id(index),
-        cluster_id: CLUSTER.into(),
+        cluster_id: cluster.id.into(),
         is_broker: true,
         is_controller,
         rack: rack.map(Into::into),

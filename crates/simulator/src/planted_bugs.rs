@@ -43,6 +43,7 @@ impl Candidates<'_> {
 pub fn find(arguments: &Arguments) -> ExitCode {
     let all: &[Planted] = match arguments.nodes.unwrap_or(1) {
         _ if arguments.streams => Planted::IN_STREAMS,
+        _ if arguments.mirror => Planted::IN_MIRRORS,
         1 => Planted::ALONE,
         _ => Planted::AMONG_NODES,
     };

@@ -19,7 +19,7 @@ use crate::in_sync_faults::InSyncFaults;
 use crate::invariants::durability::Death;
 use crate::invariants::liveness::Progress;
 use crate::network::Barrier;
-use crate::node::{Cluster, Machine, VOTERS_MAX};
+use crate::node::{CLUSTER, Cluster, Machine, VOTERS_MAX};
 use crate::power_cuts::PowerCuts;
 use crate::tiered;
 use crate::world::{Client, MachineIndex, SECOND, World, WorldEvent};
@@ -52,6 +52,8 @@ pub struct Options {
     pub shards: Option<u16>,
     /// Whether a Streams application runs, in place of the copiers and of the application that only holds partitions.
     pub runs_streams: bool,
+    /// Whether the run has two clusters, of which one mirrors the other. Each has 1 or 3 nodes if `nodes` is `None`.
+    pub runs_mirror: bool,
     /// Whether to keep a human-readable log of all events.
     pub keeps_log: bool,
     /// With `keeps_log`, the log also has the file system calls on paths that contain this text.
@@ -77,6 +79,9 @@ pub struct Report {
 /// Runs one seed. Each feature that was added to the simulator later has its own random generator, so that adding it
 /// did not change the random choices that existing seeds already made.
 pub fn run(options: Options) -> Report {
+    if options.runs_mirror {
+        return crate::mirrors::run(&options);
+    }
     let mut random = Random::new(options.seed ^ 0x5eed_0000_0000_0000);
     let drawn = [1, 3, 1, 3, 2, 4][random.below(6) as usize];
     let shards = options.shards.unwrap_or(drawn);
@@ -106,6 +111,7 @@ pub fn run(options: Options) -> Report {
     let mut added_broker_random = Random::new(options.seed ^ 0x0c0e_5eed_0000_0000);
     let adds_broker = nodes > 1 && added_broker_random.one_in(3);
     let cluster = Arc::new(Cluster {
+        id: CLUSTER,
         nodes,
         metadata_version,
         names_voters: may_name && random.one_in(2),
@@ -267,7 +273,7 @@ fn write_timeout_ms(seed: u64) -> i32 {
     [400, 1000, 5000][Random::new(seed ^ 0x0c31_0000_0000_0000).below(3) as usize]
 }
 
-fn settings(random: &mut Random, nodes: usize) -> Settings {
+pub(crate) fn settings(random: &mut Random, nodes: usize) -> Settings {
     Settings {
         group_initial_rebalance_delay_ms: if random.one_in(2) { 0 } else { 300 },
         group_min_session_timeout_ms: 500,

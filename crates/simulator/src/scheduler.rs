@@ -38,6 +38,10 @@ impl<T> Scheduler<T> {
         self.planned.push(Reverse(Planned { at, tie, slot }));
     }
 
+    pub fn next_at(&self) -> Option<u64> {
+        self.planned.peek().map(|Reverse(planned)| planned.at)
+    }
+
     pub fn next(&mut self) -> Option<(u64, T)> {
         let Reverse(planned) = self.planned.pop()?;
         Some((planned.at, self.remove(planned)))

@@ -25,7 +25,9 @@ impl World {
                 continue;
             }
             let Some(log) = self.replica_log(machine, &id) else { continue };
-            let has_gaps = log.config().compact || self.model.may_have_gap.contains(&id);
+            // A copy lacks the offsets that its source has deleted before they were copied.
+            let is_copy = self.mirror.as_ref().is_some_and(|observer| observer.is_copy(&id));
+            let has_gaps = log.config().compact || self.model.may_have_gap.contains(&id) || is_copy;
             let found = check(self.files(machine), log.directory(), &removed, has_gaps);
             let path = log.directory().display();
             let found =

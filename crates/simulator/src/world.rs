@@ -198,6 +198,8 @@ pub struct World {
     pub in_sync_faults: InSyncFaults,
     /// Faults that fall due within this period are postponed (see `postpone_other_faults`).
     pub undisturbed: std::ops::Range<u64>,
+    /// Set if this is one of the two clusters of a run with a mirror.
+    pub mirror: Option<crate::mirrors::Observer>,
     /// A buffer for effects that is reused by every step. It is empty between steps.
     effects: Vec<Effect>,
 }
@@ -234,6 +236,7 @@ impl World {
             rolling: None,
             in_sync_faults: InSyncFaults::default(),
             undisturbed: 0..0,
+            mirror: None,
             effects: Vec::new(),
         }
     }
@@ -280,13 +283,17 @@ impl World {
     pub fn run(&mut self) {
         while !self.is_over && self.model.violations.is_empty() {
             let Some((at, what)) = self.scheduler.next() else { return };
-            self.now = self.now.max(at);
-            self.model.survival.now = self.now;
-            self.events += 1;
-            self.trace.add(at);
-            self.handle_event(what);
-            self.log_file_system_calls();
+            self.run_event(at, what);
         }
+    }
+
+    pub fn run_event(&mut self, at: u64, what: WorldEvent) {
+        self.now = self.now.max(at);
+        self.model.survival.now = self.now;
+        self.events += 1;
+        self.trace.add(at);
+        self.handle_event(what);
+        self.log_file_system_calls();
     }
 
     /// Logs the nodes' file system calls on paths that contain `log_path`.
@@ -549,6 +556,7 @@ impl World {
         writes: u64,
         effects: Vec<Effect>,
     ) {
+        self.observe_mirrored_logs(machine, actor);
         let Machine { node: Some(node), files, slow_write, .. } = &mut self.machines[machine] else { return };
         let has_written = files.writes() > writes && !files.is_halted();
         if !*slow_write || !has_written || !self.draws.extra.one_in(3) {

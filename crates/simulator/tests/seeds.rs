@@ -32,6 +32,21 @@ fn a_streams_application_counts_each_input_once() {
     assert!(report.coverage.lines().iter().any(|line| line.contains("counts read")));
 }
 
+#[test]
+fn the_same_seed_gives_the_same_trace_with_a_mirror() {
+    let of = |seed, keeps_log| run(Options { runs_mirror: true, keeps_log, ..options(seed) });
+    let one = of(1, false);
+    let other = of(1, true);
+    assert_eq!(one.violation, None);
+    assert_eq!((one.trace, one.events), (other.trace, other.events));
+    assert_ne!(one.trace, of(2, false).trace);
+}
+
+#[test]
+fn a_coordinator_that_misses_a_failover_makes_no_group_skip_records() {
+    assert_eq!(run(Options { runs_mirror: true, ..options(18) }).violation, None);
+}
+
 /// Seeds of a single node that once found a bug.
 #[test]
 fn seeds_that_once_found_a_bug_pass() {

@@ -112,7 +112,7 @@ pub const STAGES: &[Stage] = &[
     },
     Stage {
         name: "seeds",
-        about: "more simulator seeds: with up to nine nodes, with Streams, and with a schema registry",
+        about: "more simulator seeds: with up to nine nodes, with Streams, with a mirror, and with a schema registry",
         phase: Phase::Computes,
         needs: &[],
         commands: &[
@@ -124,6 +124,7 @@ pub const STAGES: &[Stage] = &[
             "xtask sim --nodes 9 --seeds 3",
             "xtask sim --nodes 1 --streams --seeds 50",
             "xtask sim --nodes 3 --streams --seeds 50",
+            "xtask sim --mirror --seeds 100",
             "xtask sim --nodes 1 --first 1000000 --seeds 20",
             "xtask sim --nodes 3 --first 1000000 --seeds 20",
         ],

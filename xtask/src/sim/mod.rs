@@ -37,6 +37,9 @@ pub struct Sim {
     /// Run an application of Streams for Rust, in place of the other groups and transactions
     #[arg(long)]
     streams: bool,
+    /// Run two clusters, of which one mirrors the other; without --nodes, each has 1 or 3 nodes
+    #[arg(long, conflicts_with_all = ["streams", "tiered"])]
+    mirror: bool,
     /// Skip the seeds without tiered storage
     #[arg(long)]
     tiered: bool,
@@ -88,6 +91,7 @@ impl Sim {
         arguments.extend(self.plant.map(|name| format!("--plant={name}")));
         for (name, is_given) in [
             ("--streams", self.streams),
+            ("--mirror", self.mirror),
             ("--tiered", self.tiered),
             ("--log", self.log),
             ("--keep-going", self.keep_going),

@@ -32,6 +32,7 @@ pub mod liveness;
 pub mod log_starts;
 pub mod majorities;
 pub mod metadata_log;
+pub mod mirrors;
 pub mod moves;
 pub mod ownership;
 pub mod periodic_elections;
