@@ -29,11 +29,13 @@ def until(what: str, ask: Callable[[], object]) -> None:
 
 
 def cpu_seconds(pid: int) -> float:
-    """Of the process and its running children."""
     fields = Path(f"/proc/{pid}/stat").read_text().rsplit(")", 1)[1].split()
-    children = " ".join(path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/children")).split()
-    own = (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-    return own + sum(cpu_seconds(int(child)) for child in children)
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def only_child(pid: int) -> int:
+    (child,) = " ".join(path.read_text() for path in Path(f"/proc/{pid}/task").glob("*/children")).split()
+    return int(child)
 
 
 class Node:
@@ -128,17 +130,19 @@ def lag_p99_ms(source: Node, destination: Node, topic: str) -> float:
     return float(warm[len(warm) * 99 // 100] * 1000)
 
 
-def copy(source: Node, destination: Node, topic: str, mib: int, pids: list[int]) -> dict[str, float]:
+def copy(source: Node, destination: Node, topic: str, mib: int, copier: int) -> dict[str, float]:
     """Measures a running copier on a topic that it has just found. The first half warms it up."""
     figures = {}
+    pids = [copier, destination.process.pid]
     for _ in range(2):
         before = [cpu_seconds(pid) for pid in pids]
         count = source.count(topic) + (mib << 20) // RECORD_BYTES
         sizes = f"--num-records {(mib << 20) // RECORD_BYTES} --record-size {RECORD_BYTES}"
         source.run(f"kafka-producer-perf-test --topic {topic} {sizes} --throughput -1")
         until("copy", lambda: destination.count(topic) == count)  # noqa: B023
-        spent = sum(cpu_seconds(pid) - earlier for pid, earlier in zip(pids, before, strict=True))
-        figures["CPU with the destination's broker (s/GiB)"] = spent * 1024 / mib
+        spent = [cpu_seconds(pid) - earlier for pid, earlier in zip(pids, before, strict=True)]
+        figures["CPU of the copier (s/GiB)"] = spent[0] * 1024 / mib
+        figures["CPU with the destination's broker (s/GiB)"] = sum(spent) * 1024 / mib
     figures["lag p99 (ms)"] = lag_p99_ms(source, destination, topic)
     return figures
 
@@ -162,7 +166,7 @@ def measure_mirror_maker(options: argparse.Namespace, source: Node, destination:
     process = subprocess.Popen(["java", "-Xmx1g", "-cp", options.class_path, *main], stderr=subprocess.DEVNULL)
     try:
         until("start of MirrorMaker", lambda: destination.count("java") == source.count("java"))
-        return copy(source, destination, "java", options.mib, [process.pid, destination.process.pid])
+        return copy(source, destination, "java", options.mib, process.pid)
     finally:
         process.kill()
 
@@ -170,7 +174,7 @@ def measure_mirror_maker(options: argparse.Namespace, source: Node, destination:
 def measure_mirror(options: argparse.Namespace, source: Node, destination: Node) -> dict[str, float]:
     source.fill("near", 1)
     destination.run(f"mirror create near --source {source.address} --topics near")
-    figures = copy(source, destination, "near", options.mib, [destination.process.pid])
+    figures = copy(source, destination, "near", options.mib, only_child(destination.process.pid))
     destination.run("mirror failover near --all-topics")
     for name, partitions in [("far", PARTITIONS), ("single", 1)]:
         count = source.fill(name, options.mib if partitions > 1 else options.mib // 4, partitions)
