@@ -128,6 +128,8 @@ impl ReplicaState {
             return LeadershipChange::Stale;
         }
         let led = self.is_leader();
+        // Another node may have led in an epoch that this one has not seen, and made the followers truncate.
+        let has_missed_epoch = given.leader_epoch.0 > self.leader_epoch.0.saturating_add(1);
         let before = self.in_sync_replicas.clone();
         if new_epoch || given.partition_epoch > self.partition_epoch {
             self.alteration = None;
@@ -143,7 +145,7 @@ impl ReplicaState {
             return if new_epoch || led { LeadershipChange::NewLeader } else { LeadershipChange::Follows };
         }
         let begins = new_epoch || !led;
-        self.reset_followers(led, begins, log_end_offset, now_us);
+        self.reset_followers(led && !has_missed_epoch, begins, log_end_offset, now_us);
         for follower in &mut self.followers {
             // A follower that the controller has removed from the in-sync set may have a failed disk. It does not count
             // as caught up until its next fetch, so that the high watermark can advance without it.

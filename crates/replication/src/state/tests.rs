@@ -190,6 +190,17 @@ fn followers_outside_the_set_are_unknown_in_a_new_epoch() {
 }
 
 #[test]
+fn a_leader_that_has_missed_an_epoch_forgets_what_its_followers_had() {
+    for (epoch, committed) in [(4, 10), (5, 5)] {
+        let mut state = leader(&[ONE, TWO, THREE], 1);
+        fetch(&mut state, TWO, 10, 10, 5);
+        state.assign(assignment(ONE, epoch, 9, &[ONE, TWO]), Offset(10), 6);
+        state.advance(own(10), 6);
+        assert_eq!(state.high_watermark(), Offset(committed), "epoch {epoch}");
+    }
+}
+
+#[test]
 fn a_follower_takes_over_the_leaders_high_watermark() {
     let mut state = leader(&[ONE], 1);
     state.assign(assignment(TWO, 4, 8, &[TWO]), Offset(10), 0);
