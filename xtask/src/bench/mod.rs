@@ -1,5 +1,5 @@
-//! `cargo xtask bench`: the benchmarks. Without a subcommand it measures the broker. All of them run Barnabas as the
-//! packages have it, built with the profile `dist`.
+//! `cargo xtask bench`: the benchmarks. Without a subcommand it measures the broker. All but `instructions` run
+//! Barnabas as the packages have it, built with the profile `dist`.
 
 mod balancing;
 mod broker;
@@ -7,6 +7,7 @@ mod client;
 mod connect;
 mod connectors;
 mod console;
+mod instructions;
 mod mirror;
 mod queues;
 mod services;
@@ -37,6 +38,8 @@ pub struct Bench {
 enum Command {
     /// Take a cluster under load from three brokers to six and back
     Balancing(balancing::BalancingBench),
+    /// Compare the instructions of a Produce and a Fetch request with the expected counts, as CI does
+    Instructions(instructions::InstructionBench),
     /// Measure a mirror beside Java's MirrorMaker 2
     Mirror(mirror::MirrorBench),
     /// Compare the Rust client with rdkafka, in records per CPU-second of the client: docs/benchmarks/rust-client.md
@@ -65,6 +68,7 @@ impl Bench {
         match self.command {
             None => self.broker.run(),
             Some(Command::Balancing(command)) => command.run(),
+            Some(Command::Instructions(command)) => command.run(),
             Some(Command::Mirror(command)) => command.run(),
             Some(Command::Client(command)) => command.run(),
             Some(Command::Connect(command)) => command.run(),

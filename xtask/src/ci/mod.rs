@@ -10,4 +10,5 @@ mod test;
 
 pub use check::Check;
 pub use schedule::Ci;
+pub use stages::build_binary;
 pub use test::Test;

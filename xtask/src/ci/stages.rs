@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
+use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
@@ -148,6 +149,13 @@ pub const STAGES: &[Stage] = &[
         ],
     },
     Stage {
+        name: "cost",
+        about: "a Produce and a Fetch request take no more instructions than expected",
+        phase: Phase::Waits,
+        needs: &[Python, Binary],
+        commands: &["xtask bench instructions"],
+    },
+    Stage {
         name: "recipes",
         about: "the commands of the manual's everyday tasks, and its recipes in Python",
         phase: Phase::Waits,
@@ -212,7 +220,7 @@ impl Need {
     pub fn provide(self) -> Result<()> {
         match self {
             Root | X86_64 => Ok(()),
-            Binary => build_binary(),
+            Binary => build_binary().map(drop),
             CargoDeny => install_cargo_deny(),
             Go => install::package("go", "golang-go"),
             Java => install::packages(&[("javac", "default-jdk-headless"), ("mvn", "maven")]),
@@ -232,11 +240,13 @@ impl Need {
     }
 }
 
-fn build_binary() -> Result<()> {
+/// Returns the path of the debug binary.
+pub fn build_binary() -> Result<PathBuf> {
     Runner::for_workspace().run(BUILD)?;
     // A copy, because later builds with other features replace Cargo's file.
-    fs::copy(root().join("target/debug/barnabas"), runner::directory()?.join("barnabas"))?;
-    Ok(())
+    let copy = runner::directory()?.join("barnabas");
+    fs::copy(root().join("target/debug/barnabas"), &copy)?;
+    Ok(copy)
 }
 
 /// Debian's Python can make virtual environments only with a second package.

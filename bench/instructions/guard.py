@@ -1,0 +1,66 @@
+"""Counts the instructions of a Produce and a Fetch request in the debug binary, and compares them with `expected.json`.
+`cargo xtask bench instructions` runs it."""
+
+import argparse
+import functools
+import json
+import platform
+import socket
+import subprocess
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+from count import Run, repeated
+from processes import counted
+from wire import Connection
+
+EXPECTED = Path(__file__).with_name("expected.json")
+TOLERANCE = 0.03
+REQUESTS = 300
+ROUNDS = 3
+
+
+def measure(binary: Path, directory: Path) -> dict[str, int]:
+    run = Run(binary, directory)
+    with counted([run.binary, "server", run.node_properties()], run.port, directory) as node:
+        run.write_batch("guard", 10, "none")
+        connection = Connection(socket.create_connection(("127.0.0.1", run.port)))
+        batch = connection.first_batch("guard")
+        requests: dict[str, Callable[[], object]] = {
+            "produce": functools.partial(connection.produce, "guard", batch),
+            "fetch": functools.partial(connection.first_batch, "guard"),
+        }
+        counts = {}
+        for name, request in requests.items():
+            # Timers add instructions to some rounds, and never take any away.
+            counts[name] = min(repeated(node, name, REQUESTS, request)[1] for _ in range(ROUNDS)) // REQUESTS
+        return counts
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("binary", type=Path)
+    parser.add_argument("--rewrite", action="store_true", help="make the counts the expected ones")
+    arguments = parser.parse_args()
+    version = subprocess.run(["rustc", "--version"], check=True, capture_output=True, text=True).stdout.split()[1]
+    compiler = f"rustc {version} on {platform.machine()}"
+    with tempfile.TemporaryDirectory() as directory:
+        counts = measure(arguments.binary, Path(directory))
+    if arguments.rewrite:
+        EXPECTED.write_text(json.dumps({"compiler": compiler, **counts}, indent=2) + "\n")
+    expected = json.loads(EXPECTED.read_text())
+    for name, count in counts.items():
+        print(f"{name}: {count:,} instructions per request, {count / expected[name] - 1:+.1%}")
+    if expected["compiler"] != compiler:
+        print(f"The expected counts are those of {expected['compiler']}, so {compiler} only reports.")
+    elif any(count > expected[name] * (1 + TOLERANCE) for name, count in counts.items()):
+        sys.exit(
+            f"A request takes over {TOLERANCE:.0%} more instructions than expected. Find the cause, or accept the cost "
+            "with `cargo xtask bench instructions --rewrite` and say why in the commit."
+        )
+
+
+if __name__ == "__main__":
+    main()
