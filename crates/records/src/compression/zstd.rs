@@ -14,6 +14,9 @@ const WINDOW_LOG_MAX: u32 = 27;
 /// Windows up to this size are allocated without checking that the zstd frame can fill them. This covers compression
 /// levels up to 19.
 const SMALL_WINDOW: u64 = 8 << 20;
+/// The library does not check the window of a frame whose content fits the output buffer. A frame with too large a
+/// window is therefore read in pieces of this size, so that it is refused if a consumer could not read it.
+const OVERSIZED_WINDOW_PIECE: usize = 16 << 10;
 
 thread_local! {
     /// A new decoder costs more than a small batch does.
@@ -30,6 +33,7 @@ pub enum Reader<'a> {
         decoder: ReusedDecoder,
         rest: &'a [u8],
         is_frame_complete: bool,
+        piece_max: usize,
     },
     /// The entire decompressed content. It is decompressed in one call when it is smaller than the window that the zstd
     /// frame declares.
@@ -52,14 +56,19 @@ impl<'a> Reader<'a> {
         // The sizes of an incomplete frame are unknown, so it is allowed only a small window. This does no harm,
         // because decompressing such a frame fails with any window size.
         let decoder = ReusedDecoder::take(sizes.is_some_and(|sizes| sizes.window > SMALL_WINDOW))?;
-        Ok(Reader::Streaming { decoder, rest: input, is_frame_complete: false })
+        let is_oversized = sizes.is_some_and(|sizes| sizes.window > 1 << WINDOW_LOG_MAX);
+        let piece_max = if is_oversized { OVERSIZED_WINDOW_PIECE } else { usize::MAX };
+        Ok(Reader::Streaming { decoder, rest: input, is_frame_complete: false, piece_max })
     }
 
     pub fn read(&mut self, piece: &mut [u8]) -> io::Result<usize> {
-        let (decoder, rest, is_frame_complete) = match self {
-            Reader::Streaming { decoder, rest, is_frame_complete } => (decoder, rest, is_frame_complete),
+        let (decoder, rest, is_frame_complete, piece_max) = match self {
+            Reader::Streaming { decoder, rest, is_frame_complete, piece_max } => {
+                (decoder, rest, is_frame_complete, *piece_max)
+            }
             Reader::Whole(content) => return content.read(piece),
         };
+        let (piece, _) = piece.split_at_mut(piece.len().min(piece_max));
         let decoder = decoder.decoder.as_mut().expect("only the drop takes the decoder");
         while !(rest.is_empty() && *is_frame_complete) {
             let status = decoder.run_on_buffers(rest, piece)?;
@@ -134,6 +143,18 @@ mod tests {
             assert!(decompress(&frame[..frame.len() - 1]).is_err());
             let twice = frame.repeat(2);
             assert!(decompress(&twice).unwrap().0 == input.repeat(2));
+        }
+    }
+
+    #[test]
+    fn too_large_a_window_is_refused_even_if_the_content_fits_one_piece() {
+        // One run-length block of 100,000 bytes, with a window of 8 MiB or of 256 MiB.
+        for (window, expected) in [(13 << 3, Some(100_000)), (18 << 3, None)] {
+            let head = [0x28, 0xb5, 0x2f, 0xfd, 0x80, window];
+            let block = ((100_000u32 << 3) | 3).to_le_bytes();
+            let frame = [&head[..], &100_000u32.to_le_bytes(), &block[..3], &[7]].concat();
+            let read = Reader::new(&frame).unwrap().read(&mut vec![0; 128 << 10]);
+            assert_eq!(read.ok(), expected);
         }
     }
 
