@@ -12,6 +12,7 @@
 use platform::{Planted, is_planted};
 use protocol::messages::{BrokerHeartbeatRequest, BrokerHeartbeatResponse};
 use protocol::records::metadata::MetadataRecord;
+use types::Uuid;
 
 use super::broker_events::{RemovalReason, registration_change};
 use super::{Context, Controller, Outcome, Sickness};
@@ -81,9 +82,14 @@ impl Controller {
 
     fn next_state(&self, broker: &Broker, request: &BrokerHeartbeatRequest, caught_up: bool) -> State {
         if broker.fenced {
+            // Unfencing elects the broker wherever the image shows an online directory. A failed directory is
+            // therefore recorded first, and the next heartbeat unfences.
+            let is_ready = caught_up
+                && !self.health.is_stalled(broker.id)
+                && self.newly_offline_directories(broker, request).is_empty();
             return match (request.want_shut_down, request.want_fence) {
                 (true, _) => State::ShutdownNow,
-                (false, false) if caught_up && !self.health.is_stalled(broker.id) => State::Unfenced,
+                (false, false) if is_ready => State::Unfenced,
                 _ => State::Fenced,
             };
         }
@@ -128,22 +134,25 @@ impl Controller {
         }
     }
 
+    /// The directories that the heartbeat reports as failed, and that the image still shows as online.
+    fn newly_offline_directories(&self, broker: &Broker, request: &BrokerHeartbeatRequest) -> Vec<Uuid> {
+        if !self.metadata_version().supports_directories() {
+            return Vec::new();
+        }
+        let reported = request.offline_log_dirs.iter().copied();
+        reported.filter(|directory| broker.log_dirs.contains(directory)).collect()
+    }
+
     fn directory_changes(&self, broker: &Broker, request: &BrokerHeartbeatRequest) -> Vec<MetadataRecord> {
         let mut records = Vec::new();
-        if self.metadata_version().supports_directories() {
-            let offline: Vec<_> = request
-                .offline_log_dirs
-                .iter()
-                .filter(|directory| broker.log_dirs.contains(directory))
-                .collect();
-            for directory in &offline {
-                records.extend(self.directory_offline_changes(broker.id, **directory));
-            }
-            if !offline.is_empty() {
-                let online = broker.log_dirs.iter().filter(|directory| !offline.contains(directory));
-                let online = online.copied().collect();
-                records.push(registration_change(broker.id, broker.epoch, |change| change.log_dirs = online));
-            }
+        let offline = self.newly_offline_directories(broker, request);
+        for directory in &offline {
+            records.extend(self.directory_offline_changes(broker.id, *directory));
+        }
+        if !offline.is_empty() {
+            let online = broker.log_dirs.iter().filter(|directory| !offline.contains(directory));
+            let online = online.copied().collect();
+            records.push(registration_change(broker.id, broker.epoch, |change| change.log_dirs = online));
         }
         if self.metadata_version().supports_cordoned_directories()
             && let Some(cordoned) = &request.cordoned_log_dirs

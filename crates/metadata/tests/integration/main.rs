@@ -6,6 +6,7 @@ mod controller;
 mod demotion;
 mod elr_changes;
 mod every_config;
+mod failed_directories;
 mod fuzz;
 mod harness;
 mod inherited_configs;
