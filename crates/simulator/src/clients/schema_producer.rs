@@ -8,6 +8,7 @@ use bytes::Bytes;
 use platform::Random;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
+use protocol::messages::produce_response::PartitionProduceResponse;
 use protocol::messages::{CreateTopicsRequest, MetadataRequest, ProduceRequest};
 use protocol::{ApiKey, ErrorCode, Response, Str};
 use records::{BatchBuilder, BatchOptions, Codec, Compression, HEADER_SIZE, RecordHeader, crc32c};
@@ -97,11 +98,13 @@ impl SchemaProducer {
         self.in_flight = self.unanswered.len();
     }
 
-    fn on_produced(&mut self, api: &mut ClientContext<'_>, code: i16) {
+    fn on_produced(&mut self, api: &mut ClientContext<'_>, answer: &PartitionProduceResponse) {
+        let code = answer.error_code;
         api.count_error(ApiKey::Produce, code);
+        let end = self.unanswered.front().map_or(0, |(_, end)| *end);
         let wrong = match (ErrorCode::from(code), self.id) {
             (ErrorCode::None, Some(id)) => {
-                let end = self.unanswered.pop_front().map_or(0, |(_, end)| end);
+                self.unanswered.pop_front();
                 api.model.schema_ids.acknowledged.insert(id, end);
                 return;
             }
@@ -111,6 +114,12 @@ impl SchemaProducer {
             }
             (ErrorCode::None, None) => "has accepted a batch without a known schema id",
             (ErrorCode::InvalidRecord, Some(_)) => "has refused a schema that was registered before",
+            // After a restart, a replica recognises only the last batch of a producer as a duplicate, as in Kafka. An
+            // earlier one is in the log too, which the final check of the records confirms.
+            (ErrorCode::OutOfOrderSequenceNumber, _) if last_sequence(answer) >= Some(end) => {
+                api.log_line(|| format!("{TOPIC} has forgotten the batch before sequence {end}"));
+                return drop(self.unanswered.pop_front());
+            }
             (ErrorCode::OutOfOrderSequenceNumber, _) => "has let a batch overtake another of its connection",
             _ => {
                 api.close();
@@ -119,6 +128,12 @@ impl SchemaProducer {
         };
         api.model.violation(format!("{TOPIC} {wrong}"));
     }
+}
+
+/// The producer's last sequence number in the log, from the message of an out-of-order error.
+fn last_sequence(answer: &PartitionProduceResponse) -> Option<i32> {
+    let text = answer.error_message.as_deref()?.strip_suffix(" (current end sequence number)")?;
+    text.rsplit(' ').next()?.parse().ok()
 }
 
 /// A batch with one flaw. Without it, the batch would be accepted, because the id 0 is always registered.
@@ -191,7 +206,7 @@ impl Program for SchemaProducer {
                 api.model.schema_ids.partition = api.model.schema_ids.partition.or(found);
             }
             Response::Produce(response) => {
-                self.on_produced(api, response.responses[0].partition_responses[0].error_code)
+                self.on_produced(api, &response.responses[0].partition_responses[0])
             }
             _ => {}
         }
