@@ -14,9 +14,9 @@ const WINDOW_LOG_MAX: u32 = 27;
 /// Windows up to this size are allocated without checking that the zstd frame can fill them. This covers compression
 /// levels up to 19.
 const SMALL_WINDOW: u64 = 8 << 20;
-/// The library does not check the window of a frame whose content fits the output buffer. A frame with too large a
-/// window is therefore read in pieces of this size, so that it is refused if a consumer could not read it.
-const OVERSIZED_WINDOW_PIECE: usize = 16 << 10;
+/// The library ignores the window of a frame whose content fits the output buffer. A frame whose window is too large, or
+/// may be too small, is therefore read in pieces of Java's size, so that it is refused if a consumer could not read it.
+const CONSUMER_PIECE: usize = 16 << 10;
 
 thread_local! {
     /// A new decoder costs more than a small batch does.
@@ -49,15 +49,22 @@ impl<'a> Reader<'a> {
             && sizes.window > SMALL_WINDOW
             && sizes.window <= 1 << WINDOW_LOG_MAX
             && sizes.content_max < sizes.window
+            && !sizes.outgrows_window
         {
             let capacity = usize::try_from(sizes.content_max).unwrap_or(usize::MAX);
             return Ok(Reader::Whole(io::Cursor::new(zstd::bulk::decompress(input, capacity)?)));
         }
         // The sizes of an incomplete frame are unknown, so it is allowed only a small window. This does no harm,
         // because decompressing such a frame fails with any window size.
-        let decoder = ReusedDecoder::take(sizes.is_some_and(|sizes| sizes.window > SMALL_WINDOW))?;
-        let is_oversized = sizes.is_some_and(|sizes| sizes.window > 1 << WINDOW_LOG_MAX);
-        let piece_max = if is_oversized { OVERSIZED_WINDOW_PIECE } else { usize::MAX };
+        let has_large_window = sizes.is_some_and(|sizes| sizes.window > SMALL_WINDOW);
+        let window_matters =
+            sizes.is_some_and(|sizes| sizes.window > 1 << WINDOW_LOG_MAX || sizes.outgrows_window);
+        if window_matters {
+            // A used decoder may have a buffer beyond this window, in which it would find matches that a new one refuses.
+            let _ = SPARE.try_with(Cell::take);
+        }
+        let decoder = ReusedDecoder::take(has_large_window)?;
+        let piece_max = if window_matters { CONSUMER_PIECE } else { usize::MAX };
         Ok(Reader::Streaming { decoder, rest: input, is_frame_complete: false, piece_max })
     }
 
@@ -155,6 +162,32 @@ mod tests {
             let frame = [&head[..], &100_000u32.to_le_bytes(), &block[..3], &[7]].concat();
             let read = Reader::new(&frame).unwrap().read(&mut vec![0; 128 << 10]);
             assert_eq!(read.ok(), expected);
+        }
+    }
+
+    #[test]
+    fn a_match_beyond_the_window_is_refused_even_if_the_content_fits_one_piece() {
+        let mut random = platform::Random::new(1);
+        let content = Vec::from_iter((0..50_000).map(|_| random.next_u64() as u8)).repeat(2);
+        let mut encoder = zstd::stream::write::Encoder::new(Vec::new(), 3).unwrap();
+        for block in content.chunks(1000) {
+            encoder.write_all(block).unwrap();
+            encoder.flush().unwrap();
+        }
+        let read = |input: &[u8]| {
+            let (mut reader, mut piece) = (Reader::new(input)?, vec![0; 128 << 10]);
+            std::iter::repeat_with(|| reader.read(&mut piece))
+                .take_while(|read| !matches!(read, Ok(0)))
+                .sum::<io::Result<usize>>()
+        };
+        let original = encoder.finish().unwrap();
+        // Windows of 128 KiB and of 1 KiB. The first must not leave its buffer to the second.
+        for (window, expected) in [(7 << 3, Some(100_000)), (0, None)] {
+            let with_size = [&[0x80, window][..], &100_000u32.to_le_bytes()].concat();
+            for header in [with_size, vec![0, window]] {
+                assert_eq!(read(&original).ok(), Some(100_000));
+                assert_eq!(read(&[&original[..4], &header, &original[6..]].concat()).ok(), expected);
+            }
         }
     }
 

@@ -15,6 +15,8 @@ pub struct FrameSizes {
     /// An upper bound on the decompressed size, derived from the blocks rather than from the content sizes that the
     /// frame headers claim.
     pub content_max: u64,
+    /// Whether any frame may have more content than its own window.
+    pub outgrows_window: bool,
 }
 
 /// Scans the zstd frames in `input` for their sizes. Returns `None` if it is not a sequence of complete frames.
@@ -30,6 +32,7 @@ pub fn frame_sizes(input: &[u8]) -> Option<FrameSizes> {
             let frame = read_frame(&mut rest)?;
             sizes.window = sizes.window.max(frame.window);
             sizes.content_max = sizes.content_max.saturating_add(frame.content_max);
+            sizes.outgrows_window |= frame.outgrows_window;
         } else {
             return None;
         }
@@ -53,9 +56,9 @@ fn read_frame(rest: &mut Bytes<'_>) -> Option<FrameSizes> {
         2 => 4,
         _ => 8,
     };
-    let claimed = rest.number(size_bytes)?;
+    let claimed = rest.number(size_bytes)?.saturating_add(if size_bytes == 2 { 256 } else { 0 });
     if is_single_segment {
-        window = claimed.saturating_add(if size_bytes == 2 { 256 } else { 0 });
+        window = claimed;
     }
     let mut content_max = 0u64;
     loop {
@@ -69,7 +72,9 @@ fn read_frame(rest: &mut Bytes<'_>) -> Option<FrameSizes> {
         }
     }
     rest.skip(if has_checksum { 4 } else { 0 })?;
-    Some(FrameSizes { window, content_max })
+    // The library refuses a frame that has more content than it claims.
+    let outgrows_window = window < if size_bytes > 0 { claimed } else { content_max };
+    Some(FrameSizes { window, content_max, outgrows_window })
 }
 
 struct Bytes<'a>(&'a [u8]);
@@ -119,6 +124,9 @@ mod tests {
         // The frame header claims 100 MiB of content, but the only block holds one byte.
         let lie =
             [&[0x28, 0xb5, 0x2f, 0xfd, 0xa0][..], &(100u32 << 20).to_le_bytes(), &[9, 0, 0, 7]].concat();
-        assert_eq!(frame_sizes(&lie), Some(FrameSizes { window: 100 << 20, content_max: 1 }));
+        assert_eq!(
+            frame_sizes(&lie),
+            Some(FrameSizes { window: 100 << 20, content_max: 1, outgrows_window: false })
+        );
     }
 }
