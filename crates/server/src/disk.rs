@@ -128,8 +128,8 @@ fn submit(to: &mpsc::Sender<Job>, job: Job) {
 fn start_thread(name: String, stack: usize, niceness: i32) -> io::Result<mpsc::Sender<Job>> {
     let (jobs, queue) = mpsc::channel::<Job>();
     thread::Builder::new().name(name).stack_size(stack).spawn(move || {
-        // On Linux, `nice` affects only the calling thread. Errors are ignored: the thread then keeps its priority.
-        let _ = rustix::process::nice(niceness);
+        // After an error, the thread keeps its priority.
+        let _ = crate::priority::lower(niceness);
         queue.into_iter().for_each(run_job);
     })?;
     Ok(jobs)

@@ -36,6 +36,7 @@ mod node_config;
 mod open_files;
 mod output;
 mod parts;
+pub mod priority;
 pub mod process;
 mod reactor;
 mod receive_threshold;

@@ -162,7 +162,7 @@ fn prepare_process(start: &Start) {
     }
     // `top` and `pgrep` then tell the service from its node.
     let _ = std::fs::write("/proc/self/comm", start.role.name());
-    let priority = rustix::process::nice(NICE_INCREMENT).map(drop).map_err(io::Error::from);
+    let priority = server::priority::lower(NICE_INCREMENT);
     let oom_score = std::fs::write("/proc/self/oom_score_adj", OOM_SCORE_ADJUSTMENT);
     // The inherited output still works.
     if let Some(Err(error)) = start.log_file.as_ref().map(Destination::follow) {

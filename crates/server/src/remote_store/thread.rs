@@ -45,8 +45,8 @@ impl RemoteStore {
         let handle = runtime.handle().clone();
         let (stop, stopped) = oneshot::channel();
         std::thread::Builder::new().name(THREAD_NAME.to_owned()).spawn(move || {
-            // On Linux, this affects the thread and those that it starts. After an error, they keep their priority.
-            let _ = rustix::process::nice(NICENESS);
+            // After an error, the thread keeps its priority.
+            let _ = crate::priority::lower(NICENESS);
             let _ = runtime.block_on(stopped);
             runtime.shutdown_background();
         })?;

@@ -183,8 +183,8 @@ impl Worker {
         let thread = std::thread::Builder::new().name("handshakes".to_owned());
         let niceness = self.niceness;
         thread.spawn(move || {
-            // On Linux this applies to the calling thread alone.
-            let _ = rustix::process::nice(niceness);
+            // After an error, the thread keeps its priority.
+            let _ = crate::priority::lower(niceness);
             runtime.block_on(std::future::pending::<()>());
         })?;
         Ok(running.insert(handle).clone())
