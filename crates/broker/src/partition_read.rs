@@ -293,7 +293,8 @@ impl Partition {
         if offset < self.log.log_start_offset() || offset > self.log.log_end_offset() {
             return Err(ErrorCode::OffsetOutOfRange);
         }
-        let is_remote = offset < self.log.local_start_offset();
+        // Most partitions of a fetch are idle, and the first comparison spares them a look at their segments.
+        let is_remote = offset < self.log.log_end_offset() && offset < self.log.local_start_offset();
         if is_remote && conditions.is_from_replica() {
             return Err(ErrorCode::OffsetMovedToTieredStorage);
         }
