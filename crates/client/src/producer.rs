@@ -137,10 +137,12 @@ impl Producer {
     pub async fn send_with(&self, record: ProducerRecord, completion: Completion) -> Result<(), Error> {
         let inner = self.inner();
         inner.keep_sending();
-        let deadline = Instant::now() + inner.config.max_block;
+        // Few records wait, and the others need not read the clock.
+        let mut known_deadline = None;
+        let mut deadline = || *known_deadline.get_or_insert_with(|| Instant::now() + inner.config.max_block);
         let topic = match inner.cluster.last_known_topic(&record.topic) {
             Some(topic) => topic,
-            None => inner.find_topic(&record.topic, deadline).await?,
+            None => inner.find_topic(&record.topic, deadline()).await?,
         };
         let headers: Vec<records::RecordHeader<'_>> = record
             .headers
@@ -154,7 +156,7 @@ impl Producer {
         inner.check_size(size)?;
         let topic = match record.partition {
             Some(partition) if topic.partition(partition).is_none() => {
-                inner.find_partition(&record.topic, partition, deadline).await?
+                inner.find_partition(&record.topic, partition, deadline()).await?
             }
             _ => topic,
         };
@@ -366,7 +368,7 @@ impl Inner {
     }
 
     /// Reserves buffer memory. While there is not enough free memory, batches are sent without waiting for `linger.ms`.
-    async fn reserve(&self, size: usize, deadline: Instant) -> Result<(), Error> {
+    async fn reserve(&self, size: usize, deadline: impl FnOnce() -> Instant) -> Result<(), Error> {
         let permits = u32::try_from(size).unwrap_or(u32::MAX);
         if let Ok(taken) = self.memory.try_acquire_many(permits) {
             taken.forget();
@@ -374,7 +376,7 @@ impl Inner {
         }
         let _skip_linger = self.skip_linger();
         let start = Instant::now();
-        let acquired = timeout_at(deadline, self.memory.acquire_many(permits)).await;
+        let acquired = timeout_at(deadline(), self.memory.acquire_many(permits)).await;
         self.meter.counts().bufferpool_wait_time.add(start.elapsed());
         match acquired {
             Ok(Ok(taken)) => {
@@ -399,14 +401,14 @@ impl Inner {
         size: usize,
         completion: Completion,
     ) -> Result<(), Error> {
-        let now = Instant::now();
         let timestamp = record.timestamp.unwrap_or_else(now_ms);
         let mut state = self.state();
         let partition = match record.partition {
             Some(partition) => partition,
             None => self.choose_partition(&mut state, record, topic, size),
         };
-        let Some((batch, is_new)) = state.batch(&record.topic, partition, size, now, self.rules()) else {
+        let Some((batch, is_new)) = state.batch(&record.topic, partition, size, Instant::now, self.rules())
+        else {
             self.memory.add_permits(size);
             let text = "Cannot perform operation after producer has been closed";
             return Err(Error::Unwritable(text.to_owned()));

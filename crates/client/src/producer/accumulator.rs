@@ -89,7 +89,7 @@ impl Accumulator {
         topic: &Arc<str>,
         partition: i32,
         size: usize,
-        now: Instant,
+        now: impl FnOnce() -> Instant,
         rules: Rules,
     ) -> Option<(&mut PendingBatch, bool)> {
         if self.closed {
@@ -105,7 +105,7 @@ impl Accumulator {
             let transactional = self.transaction.is_some();
             let options =
                 BatchOptions { compression: rules.compression, transactional, ..Default::default() };
-            queue.batches.push_back(PendingBatch::new(number, now, options, capacity));
+            queue.batches.push_back(PendingBatch::new(number, now(), options, capacity));
         }
         queue.batches.back_mut().map(|batch| (batch, !fits))
     }
@@ -296,7 +296,7 @@ mod tests {
     const IDENTITY: Identity = Identity { id: ProducerId(1), epoch: ProducerEpoch(0) };
 
     fn add(accumulator: &mut Accumulator, now: Instant, size: usize) -> bool {
-        let (batch, is_new) = accumulator.batch(&"t".into(), 0, size, now, RULES).unwrap();
+        let (batch, is_new) = accumulator.batch(&"t".into(), 0, size, || now, RULES).unwrap();
         batch.append(&ProducerRecord::default(), 0, size, Box::new(|_| ()));
         is_new
     }

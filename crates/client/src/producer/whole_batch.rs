@@ -143,7 +143,7 @@ impl Producer {
         if known.is_none_or(|topic| topic.partition(partition.partition).is_none()) {
             inner.find_partition(&partition.topic, partition.partition, deadline).await?;
         }
-        inner.reserve(size, deadline).await?;
+        inner.reserve(size, || deadline).await?;
         let whole = Whole { partition: partition.clone(), completion };
         let create = |number| PendingBatch::whole(number, Instant::now(), builder, whole);
         if !inner.state().push(&partition.topic, partition.partition, create) {
