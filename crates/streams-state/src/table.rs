@@ -189,10 +189,10 @@ impl Table {
     pub fn save(&mut self, checkpoint: (Blob, Blob), keeps_copies: bool) -> Result<usize> {
         let Some(backing) = &mut self.backing else { return Ok(0) };
         let unsaved = self.entries.iter().filter(|(_, entry)| !entry.is_copy);
-        let mut rows: Vec<_> = unsaved.map(|(key, entry)| (key.clone(), entry.value.clone())).collect();
+        let mut rows: Vec<_> = unsaved.map(|(key, entry)| (key, entry.value.as_ref())).collect();
         let count = rows.len();
-        rows.push((checkpoint.0, Some(checkpoint.1)));
-        backing.disk.write(rows)?;
+        rows.push((&checkpoint.0, Some(&checkpoint.1)));
+        backing.disk.write(&rows)?;
 
         if keeps_copies && backing.copies.has_capacity_for(backing.unsaved.bytes() + ENTRY_BYTES * 16) {
             backing.copies.exchange(0, backing.unsaved.bytes());
@@ -228,7 +228,7 @@ impl Table {
                 backing.copies.exchange(row_bytes(key, copy.value.as_ref()), 0);
             }
         }
-        backing.disk.write(rows.into_iter().map(|(key, _)| (key, None)).collect())
+        backing.disk.write(&Vec::from_iter(rows.iter().map(|(key, _)| (key, None))))
     }
 
     pub fn is_on_disk(&self) -> bool {

@@ -10,7 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use fjall::config::{PartitioningPolicy, PinningPolicy};
 use fjall::{CompressionType, Database, Keyspace, KeyspaceCreateOptions, KvSeparationOptions, PersistMode};
 
-use super::{Disk, Engine, Span};
+use super::{Change, Disk, Engine, Span};
 use crate::budget::{Budget, Share};
 use crate::{Blob, Error, Result};
 
@@ -161,13 +161,13 @@ impl Disk for Tree {
             .collect()
     }
 
-    fn write(&mut self, rows: Vec<(Blob, Option<Blob>)>) -> Result<()> {
+    fn write(&mut self, rows: &[Change]) -> Result<()> {
         let (database, keyspace) = match &self.opened {
             Some(opened) => opened,
             None => self.opened.insert(self.lsm.keyspace(self.lsm.create_database()?, &self.name)?),
         };
         let bytes: usize =
-            rows.iter().map(|(key, value)| key.len() + value.as_deref().map_or(0, <[u8]>::len)).sum();
+            rows.iter().map(|(key, value)| key.len() + value.map_or(0, |value| value.len())).sum();
         if bytes >= INGESTION_BYTES {
             self.memtable.clear();
             return ingest(keyspace, rows).map_err(|error| self.lsm.error(error));
@@ -186,26 +186,56 @@ impl Disk for Tree {
     }
 }
 
-fn journal(database: &Database, keyspace: &Keyspace, rows: Vec<(Blob, Option<Blob>)>) -> fjall::Result<()> {
+fn journal(database: &Database, keyspace: &Keyspace, rows: &[Change]) -> fjall::Result<()> {
     let mut batch = database.batch().durability(Some(PersistMode::Buffer));
-    for (key, value) in rows {
+    for &(key, value) in rows {
         match value {
-            Some(value) => batch.insert(keyspace, key, value),
-            None => batch.remove(keyspace, key),
+            Some(value) => batch.insert(keyspace, key.clone(), value.clone()),
+            None => batch.remove(keyspace, key.clone()),
         }
     }
     batch.commit()
 }
 
 /// This also flushes the memtable.
-fn ingest(keyspace: &Keyspace, mut rows: Vec<(Blob, Option<Blob>)>) -> fjall::Result<()> {
-    rows.sort_unstable_by(|left, right| left.0.cmp(&right.0));
+fn ingest(keyspace: &Keyspace, rows: &[Change]) -> fjall::Result<()> {
     let mut ingestion = keyspace.start_ingestion()?;
-    for (key, value) in rows {
+    // A clone counts a reference in the value's memory. Made here, it loads that memory just before it is copied.
+    for (key, value) in sorted(rows) {
         match value {
-            Some(value) => ingestion.write(key, value)?,
-            None => ingestion.write_tombstone(key)?,
+            Some(value) => ingestion.write(key.clone(), value.clone())?,
+            None => ingestion.write_tombstone(key.clone())?,
         }
     }
     ingestion.finish()
+}
+
+/// Compares the first bytes of the keys as numbers, so that most comparisons follow no pointer.
+fn sorted<'a>(rows: &[Change<'a>]) -> impl Iterator<Item = Change<'a>> + use<'a> {
+    let prefix = |key: &[u8]| {
+        let mut bytes = [0; 16];
+        let length = key.len().min(bytes.len());
+        bytes[..length].copy_from_slice(&key[..length]);
+        u128::from_be_bytes(bytes)
+    };
+    let mut rows = Vec::from_iter(rows.iter().map(|&(key, value)| (prefix(key), key, value)));
+    rows.sort_unstable_by_key(|&(prefix, key, _)| (prefix, key));
+    rows.into_iter().map(|(_, key, value)| (key, value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn keys_are_sorted_as_bytes() {
+        let mut random = platform::Random::new(1);
+        // Zeros, because they also fill the prefix of a short key.
+        let mut key = || (0..random.below(24)).map(|_| u8::from(random.one_in(12)) * 255).collect::<Blob>();
+        let mut keys = Vec::from_iter((0..2000).map(|_| key()));
+        let rows = Vec::from_iter(keys.iter().map(|key| (key, None)));
+        let found = Vec::from_iter(sorted(&rows).map(|(key, _)| key.clone()));
+        keys.sort_by_key(|key| key.to_vec());
+        assert_eq!(found, keys);
+    }
 }

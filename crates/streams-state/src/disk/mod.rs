@@ -9,6 +9,9 @@ use crate::{Blob, Result};
 /// The longest key that an engine must take, with space for the bounds of a scan.
 pub(crate) const KEY_BYTES_MAX: usize = 65_000;
 
+/// A key and its new value. None deletes the row.
+pub(crate) type Change<'a> = (&'a Blob, Option<&'a Blob>);
+
 /// A set of named, ordered maps on disk.
 pub(crate) trait Engine: Send + Sync {
     /// Opens a map. A new one costs nothing before its first write.
@@ -22,8 +25,8 @@ pub(crate) trait Disk: Send {
     fn get(&self, key: &[u8]) -> Result<Option<Blob>>;
     /// The first rows of the span, in its direction.
     fn scan(&self, span: &Span, rows_max: usize) -> Result<Vec<(Blob, Blob)>>;
-    /// Writes all rows or none, also if the process is killed. None deletes. No key appears twice.
-    fn write(&mut self, rows: Vec<(Blob, Option<Blob>)>) -> Result<()>;
+    /// Writes all rows or none, also if the process is killed. No key appears twice.
+    fn write(&mut self, rows: &[Change]) -> Result<()>;
     fn bytes(&self) -> u64;
 }
 
