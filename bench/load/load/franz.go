@@ -222,12 +222,13 @@ func members(s settings) (result, error) {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
+	group := fmt.Sprintf("bench-members-%d", start.UnixNano())
 	var waiting sync.WaitGroup
 	for i := 0; i < s.count; i++ {
 		var once sync.Once
 		waiting.Add(1)
 		assigned := func(context.Context, *kgo.Client, map[string][]int32) { once.Do(waiting.Done) }
-		c, err := client(s, kgo.ConsumerGroup("bench-members"), kgo.ConsumeTopics(s.topic), kgo.OnPartitionsAssigned(assigned),
+		c, err := client(s, kgo.ConsumerGroup(group), kgo.ConsumeTopics(s.topic), kgo.OnPartitionsAssigned(assigned),
 			kgo.Balancers(kgo.RangeBalancer()), kgo.SessionTimeout(45*time.Second))
 		if err != nil {
 			return result{}, err

@@ -12,6 +12,7 @@ mod mirror;
 mod queues;
 mod services;
 mod streams;
+mod warm_up;
 
 use anyhow::Result;
 use clap::{Args, Subcommand};

@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 
 use super::MeasuredSystem;
-use super::run::{Bench, Figure, less, measured};
+use super::run::{Bench, Figure, less, measured, warm_up};
 use crate::support::install::quietly;
 use crate::support::subject::{Settings, build_example};
 
@@ -45,8 +45,8 @@ pub fn clean(bench: &Bench, party: MeasuredSystem, codec: &str) -> Result<Vec<Fi
             .load(&address, "endtoend", &[("rate", "3000".into()), ("seconds", seconds.to_string())])?
             .number("p99")
     };
-    // The first run and the first cleaner pass also warm up the JIT compiler of Kafka's JVM.
-    p99(bench.sizes.seconds)?;
+    // The first pass of the cleaner warms up its code for the second.
+    warm_up(&subject, || p99(bench.sizes.seconds / 2))?;
     let without = [p99(1)?, p99(1)?, p99(1)?];
     let mut during = Vec::new();
     on_topic("compact", "beside")?;

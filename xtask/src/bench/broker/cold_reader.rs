@@ -10,7 +10,7 @@ use rustix::fs::{Advice, fadvise};
 
 use super::MeasuredSystem;
 use super::loads::broker;
-use super::run::{Bench, Figure, less, more};
+use super::run::{Bench, Figure, less, more, warm_up};
 
 pub fn beside(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(settings) = bench.settings(party)? else { return Ok(Vec::new()) };
@@ -30,7 +30,7 @@ pub fn beside(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
         let options = [("rate", "3000".to_owned()), ("seconds", seconds.to_string())];
         Ok(bench.load(&address, "endtoend", &options)?.number("p99")? / 1000.0)
     };
-    p99_ms()?;
+    warm_up(&subject, p99_ms)?;
     let before = p99_ms()?;
     let (during, read) = thread::scope(|scope| {
         let reader = scope.spawn(|| on_old("catchups", ("seconds", seconds + 2)));

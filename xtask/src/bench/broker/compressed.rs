@@ -5,7 +5,7 @@ use anyhow::Result;
 use super::MeasuredSystem;
 use super::floor::Floor;
 use super::loads::{GIB, broker};
-use super::run::{Bench, Figure, Seen, less, measured};
+use super::run::{Bench, Figure, Seen, less, measured, warm_up};
 
 pub fn produce(bench: &Bench, party: MeasuredSystem, codec: &str) -> Result<Vec<Figure>> {
     let send = |address: &str, topic: &str| {
@@ -24,8 +24,7 @@ pub fn produce(bench: &Bench, party: MeasuredSystem, codec: &str) -> Result<Vec<
         return figures(floor.measured(|| send(&floor.address, ""))?);
     };
     let subject = broker(bench, &settings, 6)?;
-    // This warms up Kafka's JVM.
-    send(&settings.bootstrap(), "bench")?;
+    warm_up(&subject, || send(&settings.bootstrap(), "bench"))?;
     let outcome = measured(&subject, || send(&settings.bootstrap(), "bench"))?;
     subject.stop()?;
     figures(outcome)

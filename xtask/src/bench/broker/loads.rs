@@ -9,7 +9,7 @@ use super::MeasuredSystem;
 use super::cleaning::clean;
 use super::floor::Floor;
 use super::groups;
-use super::run::{Bench, Figure, less, measured, more};
+use super::run::{Bench, Figure, less, measured, more, warm_up};
 use super::{cold_reader, compressed, secure, shards, transactions};
 use crate::support::subject::{Settings, Subject};
 
@@ -192,7 +192,7 @@ fn produce(bench: &Bench, party: MeasuredSystem, produced: Produced) -> Result<V
     };
     let subject = broker(bench, &settings, partitions)?;
     let address = settings.bootstrap();
-    bench.load(&address, "produce", &options(bytes / 8))?;
+    warm_up(&subject, || bench.load(&address, "produce", &options(bytes / 8)))?;
     let (seen, cpu) = measured(&subject, || bench.load(&address, "produce", &options(bytes)))?;
     let mut figures = vec![
         less("broker CPU", cpu * GIB / bytes as f64, "s/GiB"),
@@ -227,7 +227,7 @@ fn single(bench: &Bench, party: MeasuredSystem, flush: bool) -> Result<Vec<Figur
     };
     let settings = if flush { settings.property("log.flush.interval.messages", 1) } else { settings };
     let subject = broker(bench, &settings, 6)?;
-    bench.load(&settings.bootstrap(), "single", &options(seconds / 3 + 1))?;
+    warm_up(&subject, || bench.load(&settings.bootstrap(), "single", &options(seconds / 3 + 1)))?;
     let (seen, cpu) = measured(&subject, || bench.load(&settings.bootstrap(), "single", &options(seconds)))?;
     subject.stop()?;
     figures(&seen, cpu)
@@ -245,7 +245,7 @@ fn fetch(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     };
     let subject = broker(bench, &settings, 6)?;
     bench.load(&settings.bootstrap(), "produce", &options)?;
-    bench.load(&settings.bootstrap(), "fetch", &options)?;
+    warm_up(&subject, || bench.load(&settings.bootstrap(), "fetch", &options))?;
     let (seen, cpu) = measured(&subject, || bench.load(&settings.bootstrap(), "fetch", &options))?;
     subject.stop()?;
     let gib = seen.number("bytes")? / GIB;
@@ -277,7 +277,7 @@ fn end_to_end(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
         ]);
     };
     let subject = broker(bench, &settings, 1)?;
-    bench.load(&settings.bootstrap(), "endtoend", &options(seconds / 3 + 1))?;
+    warm_up(&subject, || bench.load(&settings.bootstrap(), "endtoend", &options(seconds / 3 + 1)))?;
     let (seen, cpu) =
         measured(&subject, || bench.load(&settings.bootstrap(), "endtoend", &options(seconds)))?;
     subject.stop()?;
@@ -326,8 +326,9 @@ fn members(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(settings) = bench.settings(party)? else { return Ok(Vec::new()) };
     let count = bench.sizes.members;
     let subject = broker(bench, &settings, count)?;
-    let options = [("count", count.to_string())];
-    let (seen, cpu) = measured(&subject, || bench.load(&settings.bootstrap(), "members", &options))?;
+    let join = || bench.load(&settings.bootstrap(), "members", &[("count", count.to_string())]);
+    warm_up(&subject, join)?;
+    let (seen, cpu) = measured(&subject, join)?;
     subject.stop()?;
     Ok(vec![less("broker CPU", cpu, "s"), less("time", seen.number("seconds")?, "s")])
 }
@@ -336,7 +337,7 @@ fn commits(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(settings) = bench.settings(party)? else { return Ok(Vec::new()) };
     let subject = broker(bench, &settings, 1)?;
     let options = |count: u64| [("connections", "16".to_owned()), ("count", count.to_string())];
-    bench.load(&settings.bootstrap(), "commits", &options(bench.sizes.commits / 10))?;
+    warm_up(&subject, || bench.load(&settings.bootstrap(), "commits", &options(bench.sizes.commits / 10)))?;
     let (seen, cpu) =
         measured(&subject, || bench.load(&settings.bootstrap(), "commits", &options(bench.sizes.commits)))?;
     subject.stop()?;

@@ -7,9 +7,11 @@ mod cold_reader;
 mod compressed;
 mod floor;
 mod groups;
+mod headlines;
 mod loads;
 pub mod memory;
 mod report;
+mod results;
 mod run;
 mod secure;
 mod shards;
@@ -18,22 +20,24 @@ mod transactions;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use clap::Args;
+use serde::{Deserialize, Serialize};
 
 use crate::support::install;
 use crate::support::shell::root;
 use crate::support::subject::{self, Kind};
 pub use cluster::soak::Soak;
-use loads::LOADS;
+use loads::{LOADS, Load};
 use memory::Filler;
-use report::Sample;
+use results::{Results, Sample};
 use run::{Bench, Sizes};
 pub use tiering::TieringBench;
 
 /// The system on which a figure was measured.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum MeasuredSystem {
     Barnabas,
     Kafka,
@@ -83,6 +87,9 @@ pub struct BrokerBench {
     /// Folder for the data of the brokers [default: target/bench]
     #[arg(long)]
     folder: Option<PathBuf>,
+    /// Continue the last run, with the same options: measure only what it lacks
+    #[arg(long)]
+    resume: bool,
     /// List the loads
     #[arg(long)]
     list: bool,
@@ -118,25 +125,60 @@ impl BrokerBench {
             shards: self.shards,
             folder: folder.clone(),
         };
+        let mut results = self.results(&folder)?;
         let mut filler = self.filler(&folder)?;
-        let mut samples: Vec<Sample> = Vec::new();
+        let mut failed = Vec::new();
         for round in 0..self.rounds.max(1) {
             for load in &loads {
-                for party in self.parties(round) {
-                    filler.top_up()?;
-                    println!("==> round {} of {}: {} {party:?}", round + 1, self.rounds.max(1), load.name);
-                    match (load.run)(&bench, party) {
-                        Ok(figures) => samples.extend(figures.into_iter().map(|figure| {
-                            println!("    {} {:.4} {}", figure.metric, figure.value, figure.unit);
-                            Sample { load: load.name, party, figure }
-                        })),
-                        Err(error) => println!("    failed: {error:#}"),
+                if results.has(round, load.name) || round > 0 && cluster::repeats_itself(load) {
+                    continue;
+                }
+                match self.measure(&bench, &mut filler, load, round) {
+                    Ok(samples) => results.add(samples)?,
+                    Err(error) => {
+                        println!("    failed: {error:#}");
+                        failed.push(load.name);
                     }
-                    bench.clear();
                 }
             }
         }
-        self.write(all, &samples)
+        ensure!(
+            failed.is_empty(),
+            "these loads have failed: {}. --resume tries them again",
+            failed.join(", ")
+        );
+        self.write(all, &results.samples)
+    }
+
+    /// Whether this run replaces the published figures.
+    fn is_published(&self) -> bool {
+        !self.quick && self.only.is_empty() && self.without.is_empty() && self.shards == 1
+    }
+
+    fn results(&self, folder: &Path) -> Result<Results> {
+        // A short experiment must not overwrite a run of hours.
+        let name = if self.is_published() { "results" } else { "partial-results" };
+        let path = folder.join(format!("{name}-{}.json", self.nodes));
+        let options =
+            (self.quick, self.shards, &self.without, self.recovery_gib, self.cleaning_gib, self.fill_gib);
+        let conditions = format!("{options:?} and {}", version_and_hardware()?);
+        if self.resume { Results::resume(path, &conditions) } else { Ok(Results::new(path, conditions)) }
+    }
+
+    /// Runs a load against each system.
+    fn measure(&self, bench: &Bench, filler: &mut Filler, load: &Load, round: usize) -> Result<Vec<Sample>> {
+        let mut samples = Vec::new();
+        for party in self.parties(round) {
+            filler.top_up()?;
+            println!("==> round {} of {}: {} {party:?}", round + 1, self.rounds.max(1), load.name);
+            let figures = (load.run)(bench, party);
+            bench.clear();
+            for figure in figures.with_context(|| format!("{party:?}"))? {
+                println!("    {} {:.4} {}", figure.metric, figure.value, figure.unit);
+                samples.push(Sample { round, load: load.name.to_owned(), party, figure });
+            }
+        }
+        Ok(samples)
     }
 
     /// The systems in the order in which they are measured in this round. Each round starts with a different system.
@@ -160,7 +202,7 @@ impl BrokerBench {
         Filler::new(folder.join("fill"), gib)
     }
 
-    fn write(&self, loads: &[loads::Load], samples: &[Sample]) -> Result<()> {
+    fn write(&self, loads: &[Load], samples: &[Sample]) -> Result<()> {
         let quick = if self.quick { "; quick, so its figures mean nothing" } else { "" };
         let rounds = self.rounds.max(1);
         let (name, about) = if self.nodes == 1 {
@@ -171,28 +213,25 @@ impl BrokerBench {
             ("", ("Benchmarks of one node", run, "benchmarks.svg"))
         } else {
             let run = format!(
-                "`cargo xtask bench --nodes 3`: {rounds} round(s), three nodes and the client on all processors{quick}"
+                "`cargo xtask bench --nodes 3`: {rounds} round(s), three nodes and the client on all processors, \
+                 {} shard(s) for each node of Barnabas unless the load says otherwise{quick}",
+                self.shards
             );
             ("-CLUSTER", ("Benchmarks of three nodes", run, "benchmarks-cluster.svg"))
         };
         let (title, run, plot) = about;
         let run = format!("{run}.\n{}", version_and_hardware()?);
-        let table = report::document(loads, samples, &report::About { title, run: &run, plot });
+        let headlines = if self.nodes == 1 { headlines::ONE_NODE } else { headlines::THREE_NODES };
+        let table = report::document(loads, samples, &report::About { title, run: &run, plot, headlines });
         println!("\n{table}");
         let profile = fs::read_to_string(root().join(format!("bench/PROFILE{name}.md")))?;
         // The notes move from `bench` into a section of the manual.
         let profile = profile.replace("](../docs/", "](../");
-        // The results of a quick or partial run go to a different folder, so that they do not overwrite the project's
-        // published figures.
-        let folder = if self.quick || !self.only.is_empty() {
-            root().join("target/bench")
-        } else {
-            root().join("docs/benchmarks")
-        };
+        let folder = root().join(if self.is_published() { "docs/benchmarks" } else { "target/bench" });
         fs::create_dir_all(&folder)?;
         let page = if name.is_empty() { "one-node.md" } else { "three-nodes.md" };
         fs::write(folder.join(page), format!("{table}\n{profile}"))?;
-        fs::write(folder.join(plot), report::plot(loads, samples))?;
+        fs::write(folder.join(plot), report::plot(loads, samples, headlines))?;
         println!("written to {}", folder.display());
         Ok(())
     }
@@ -205,5 +244,10 @@ fn version_and_hardware() -> Result<String> {
     let model = processors.lines().find_map(|line| line.strip_prefix("model name")?.split_once(": "));
     let model = model.map_or("unknown model", |(_, model)| model);
     let count = std::thread::available_parallelism()?;
-    Ok(format!("Barnabas {} ran on a machine with {count} processors ({model})", env!("CARGO_PKG_VERSION")))
+    let java = install::quietly(Command::new("java").arg("--version"))?;
+    let java = java.split_whitespace().nth(1).context("java --version prints no version")?;
+    Ok(format!(
+        "Barnabas {} and Kafka on Java {java} ran on a machine with {count} processors ({model})",
+        env!("CARGO_PKG_VERSION")
+    ))
 }

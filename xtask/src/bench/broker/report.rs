@@ -5,16 +5,10 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::MeasuredSystem;
+use super::headlines::Headline;
 use super::loads::Load;
+use super::results::Sample;
 use super::run::Figure;
-
-/// One measured figure, with the workload and the system that it belongs to.
-#[derive(Clone, Debug)]
-pub struct Sample {
-    pub load: &'static str,
-    pub party: MeasuredSystem,
-    pub figure: Figure,
-}
 
 /// One row of the table: all rounds of one metric under one load.
 struct Line<'a> {
@@ -70,6 +64,24 @@ fn spread(values: &[f64]) -> String {
 }
 
 impl Line<'_> {
+    fn is(&self, headline: &Headline) -> bool {
+        self.load == headline.load && self.figure.metric == headline.metric
+    }
+
+    /// The unit and the cells of the figures.
+    fn cells(&self) -> String {
+        format!(
+            "({}){} | {} | {} | {} | {} | {} |",
+            self.figure.unit,
+            if self.figure.more_is_better { " ↑" } else { "" },
+            spread(self.of(MeasuredSystem::Barnabas)),
+            spread(self.of(MeasuredSystem::Kafka)),
+            spread(&self.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Kafka)),
+            spread(self.of(MeasuredSystem::Floor)),
+            spread(&self.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Floor)),
+        )
+    }
+
     fn of(&self, party: MeasuredSystem) -> &[f64] {
         self.values.get(&party).map(Vec::as_slice).unwrap_or_default()
     }
@@ -86,36 +98,44 @@ pub struct About<'a> {
     pub title: &'a str,
     pub run: &'a str,
     pub plot: &'a str,
+    pub headlines: &'a [Headline],
 }
 
+const COLUMNS: &str = "| Barnabas | Apache Kafka | Ratio | Floor | Ratio to floor |\n|--|--|--|--|--|--|--|";
+
 pub fn document(loads: &[Load], samples: &[Sample], about: &About<'_>) -> String {
-    let About { title, run, plot } = about;
-    let mut text = format!(
-        "# {title}\n\nMeasured by {run}.\n\n\
+    let About { title, run, plot, headlines } = about;
+    let lines = lines(loads, samples);
+    let mut text = format!("# {title}\n\n![Ratios to Apache Kafka]({plot})\n\n| Figure | Load {COLUMNS}\n");
+    for headline in *headlines {
+        if let Some(line) = lines.iter().find(|line| line.is(headline)) {
+            let cells = line.cells().replacen(" | ", &format!(" | `{}` | ", line.load), 1);
+            let _ = writeln!(text, "| {} {cells}", headline.title);
+        }
+    }
+    let _ = writeln!(
+        text,
+        "\nMeasured by {run}.\n\n\
          Each figure is the median of the rounds, with their range. Less is better, except where marked ↑. \
          [The method](README.md#method) explains the ratios and the floor.\n\n\
-         ![Ratios to Apache Kafka]({plot})\n\n"
+         ## The loads and their other figures\n\n| Load | Figure {COLUMNS}"
     );
-    text.push_str(
-        "| Load | Figure | Barnabas | Apache Kafka | Ratio | Floor | Ratio to floor |\n|--|--|--|--|--|--|--|\n",
-    );
-    let mut before = "";
-    for line in lines(loads, samples) {
-        let about = loads.iter().find(|load| load.name == line.load).map_or("", |load| load.about);
-        let load = if before == line.load { String::new() } else { format!("`{}`: {about}", line.load) };
-        before = line.load;
-        let better = if line.figure.more_is_better { " ↑" } else { "" };
-        let _ = writeln!(
-            text,
-            "| {load} | {} ({}){better} | {} | {} | {} | {} | {} |",
-            line.figure.metric,
-            line.figure.unit,
-            spread(line.of(MeasuredSystem::Barnabas)),
-            spread(line.of(MeasuredSystem::Kafka)),
-            spread(&line.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Kafka)),
-            spread(line.of(MeasuredSystem::Floor)),
-            spread(&line.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Floor)),
-        );
+    for load in loads.iter().filter(|load| lines.iter().any(|line| line.load == load.name)) {
+        let mut name = format!("`{}`: {}", load.name, load.about);
+        for line in lines.iter().filter(|line| line.load == load.name) {
+            if !headlines.iter().any(|headline| line.is(headline)) {
+                let _ = writeln!(
+                    text,
+                    "| {} | {} {}",
+                    std::mem::take(&mut name),
+                    line.figure.metric,
+                    line.cells()
+                );
+            }
+        }
+        if !name.is_empty() {
+            let _ = writeln!(text, "| {name} | above | | | | | |");
+        }
     }
     text
 }
@@ -124,18 +144,20 @@ const ROW: usize = 26;
 const LEFT: f64 = 330.0;
 const WIDTH: f64 = 560.0;
 
-/// One bar for each figure: how many times better Barnabas is than Apache Kafka, on a scale of powers of two from 1/4
+/// One bar for each headline: how many times better Barnabas is than Apache Kafka, on a scale of powers of two from 1/4
 /// to 64.
-pub fn plot(loads: &[Load], samples: &[Sample]) -> String {
-    let bars: Vec<(String, Vec<f64>)> = lines(loads, samples)
+pub fn plot(loads: &[Load], samples: &[Sample], headlines: &[Headline]) -> String {
+    let lines = lines(loads, samples);
+    let bars: Vec<(&str, Vec<f64>)> = headlines
         .iter()
-        .filter_map(|line| {
+        .filter_map(|headline| {
+            let line = lines.iter().find(|line| line.is(headline))?;
             let mut ratios = line.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Kafka);
             if !line.figure.more_is_better {
                 ratios.iter_mut().for_each(|ratio| *ratio = 1.0 / *ratio);
             }
             ratios.retain(|ratio| ratio.is_finite() && *ratio > 0.0);
-            (!ratios.is_empty()).then(|| (format!("{}: {}", line.load, line.figure.metric), ratios))
+            (!ratios.is_empty()).then_some((headline.title, ratios))
         })
         .collect();
     let height = (bars.len() + 2) * ROW + 20;
@@ -171,6 +193,14 @@ pub fn plot(loads: &[Load], samples: &[Sample]) -> String {
             svg,
             "<line x1=\"{from:.0}\" y1=\"{middle}\" x2=\"{to:.0}\" y2=\"{middle}\" stroke=\"#111\" stroke-width=\"2\"/>"
         );
+        // The scale ends, so a long bar needs its number.
+        let _ = writeln!(
+            svg,
+            "<text x=\"{:.0}\" y=\"{}\">{:.1}×</text>",
+            to.max(one) + 6.0,
+            y + 14,
+            median(ratios)
+        );
     }
     svg.push_str("</svg>\n");
     svg
@@ -183,11 +213,12 @@ fn place(ratio: f64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::bench::broker::headlines::ONE_NODE;
     use crate::bench::broker::loads::LOADS;
+    use crate::bench::broker::run::less;
 
     fn sample(party: MeasuredSystem, value: f64) -> Sample {
-        let figure = Figure { metric: "p99", value, unit: "ms", more_is_better: false };
-        Sample { load: "single", party, figure }
+        Sample { round: 0, load: "end-to-end".to_owned(), party, figure: less("p99", value, "ms") }
     }
 
     #[test]
@@ -198,13 +229,14 @@ mod tests {
             sample(MeasuredSystem::Kafka, 20.0),
             sample(MeasuredSystem::Barnabas, 10.0),
         ];
-        let about = About { title: "Benchmarks", run: "a test", plot: "benchmarks.svg" };
+        let about = About { title: "Benchmarks", run: "a test", plot: "benchmarks.svg", headlines: ONE_NODE };
         let text = document(LOADS, &samples, &about);
         assert!(
             text.contains("| 10.0 (1.00–10.0) | 20.0 (4.00–20.0) | 0.50 (0.25–0.50) | – | – |"),
             "{text}"
         );
-        assert!(plot(LOADS, &samples).contains("single: p99"));
+        assert_eq!(text.matches("0.50 (").count(), 1, "a headline stands once");
+        assert!(plot(LOADS, &samples, ONE_NODE).contains("End-to-end latency, p99"));
     }
 
     #[test]

@@ -6,13 +6,19 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::{Context, Result};
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::MeasuredSystem;
 use crate::support::install::quietly;
 use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Settings, Subject};
 
+/// The kernel sizes Kafka's receive buffers, as it does for Barnabas by default.
+pub const KAFKA_TUNING: [(&str, &str); 2] =
+    [("socket.receive.buffer.bytes", "-1"), ("replica.socket.receive.buffer.bytes", "-1")];
+
 /// The size of each benchmark workload.
+#[derive(Clone)]
 pub struct Sizes {
     pub bytes: u64,
     pub seconds: u64,
@@ -66,7 +72,7 @@ impl Sizes {
             recovery_bytes: recovery_gib << 30,
             cleaning_bytes: cleaning_gib << 30,
             faults: 200,
-            kafka_faults: 3,
+            kafka_faults: 9,
             controllers: 50,
             large_topics: 10,
         }
@@ -74,20 +80,20 @@ impl Sizes {
 }
 
 /// One measured result of a benchmark workload.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Figure {
-    pub metric: &'static str,
+    pub metric: String,
     pub value: f64,
-    pub unit: &'static str,
+    pub unit: String,
     pub more_is_better: bool,
 }
 
 pub fn less(metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure { metric, value, unit, more_is_better: false }
+    Figure { metric: metric.to_owned(), value, unit: unit.to_owned(), more_is_better: false }
 }
 
 pub fn more(metric: &'static str, value: f64, unit: &'static str) -> Figure {
-    Figure { metric, value, unit, more_is_better: true }
+    Figure { more_is_better: true, ..less(metric, value, unit) }
 }
 
 /// The JSON output of the load generator.
@@ -100,6 +106,7 @@ impl Seen {
     }
 }
 
+#[derive(Clone)]
 pub struct Bench {
     pub load_client: PathBuf,
     pub sizes: Sizes,
@@ -115,9 +122,10 @@ impl Bench {
         let mut settings = Settings::new(kind, self.folder.join("broker"))?
             .property("group.initial.rebalance.delay.ms", 3000)
             .property("group.max.size", 100_000);
-        if kind == Kind::Barnabas {
-            settings = settings.property("barnabas.shards", self.shards);
-        }
+        settings = match kind {
+            Kind::Barnabas => settings.property("barnabas.shards", self.shards),
+            Kind::Kafka => KAFKA_TUNING.iter().fold(settings, |all, (name, value)| all.property(name, value)),
+        };
         settings.java = JAVA_AS_SHIPPED.iter().map(|&option| option.to_owned()).collect();
         settings.processors = Some(processors(self.shards));
         self.clear();
@@ -173,6 +181,11 @@ pub fn measured<T>(subject: &Subject, action: impl FnOnce() -> Result<T>) -> Res
     let before = subject.cpu_seconds()?;
     let result = action().with_context(|| format!("end of the broker's log:\n{}", subject.log_tail()))?;
     Ok((result, subject.cpu_seconds()? - before))
+}
+
+/// Repeats `pass` until the broker is warm.
+pub fn warm_up<T>(subject: &Subject, pass: impl FnMut() -> Result<T>) -> Result<()> {
+    crate::bench::warm_up::warm_up(&[subject.process.id()], pass)
 }
 
 /// The processors that the broker is pinned to: the first `count`.

@@ -11,10 +11,12 @@ use testkit::free_port;
 use super::MeasuredSystem;
 use super::floor::Floor;
 use super::loads::{GIB, broker};
-use super::run::{Bench, Figure, Seen, less, measured, more};
+use super::run::{Bench, Figure, Seen, less, measured, more, warm_up};
 use crate::support::install::{self, quietly};
 use crate::support::subject::{Subject, build_example};
 
+/// Java would choose AES-256, which costs more.
+pub const CIPHER: (&str, &str) = ("ssl.cipher.suites", "TLS_AES_128_GCM_SHA256");
 /// The kinds of keys, as arguments of `openssl req -newkey`.
 pub const ECDSA: &str = "ec -pkeyopt ec_paramgen_curve:P-256";
 pub const RSA: &str = "rsa:2048";
@@ -49,6 +51,7 @@ impl SecureBroker {
                 format!("PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SECURE:{protocol}"),
             )
             .property("socket.listen.backlog.size", 1024)
+            .property(CIPHER.0, CIPHER.1)
             .property("ssl.keystore.type", "PEM")
             .property("ssl.keystore.location", store.display())
             .property("sasl.enabled.mechanisms", "SCRAM-SHA-256")
@@ -66,8 +69,7 @@ impl SecureBroker {
 pub fn produce(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let Some(broker) = SecureBroker::start(bench, party, "SSL", ECDSA)? else { return Ok(Vec::new()) };
     let bytes = bench.sizes.bytes;
-    // Java compiles its fast cipher code late, so the warm-up is as long as the measurement.
-    broker.load(bench, "produce", &[("bytes", bytes.to_string())])?;
+    warm_up(&broker.subject, || broker.load(bench, "produce", &[("bytes", (bytes / 8).to_string())]))?;
     let (_, cpu) = broker.load(bench, "produce", &[("bytes", bytes.to_string())])?;
     broker.subject.stop()?;
     Ok(vec![less("broker CPU", cpu * GIB / bytes as f64, "s/GiB")])
@@ -84,7 +86,7 @@ pub fn fetch(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
         return Ok(vec![less("broker CPU", (cpu + cipher_seconds) * GIB / bytes as f64, "s/GiB")]);
     };
     bench.load(&broker.subject.settings.bootstrap(), "produce", &options)?;
-    broker.load(bench, "fetch", &options)?;
+    warm_up(&broker.subject, || broker.load(bench, "fetch", &options))?;
     let (seen, cpu) = broker.load(bench, "fetch", &options)?;
     broker.subject.stop()?;
     Ok(vec![less("broker CPU", cpu * GIB / seen.number("bytes")?, "s/GiB")])
@@ -143,7 +145,7 @@ pub fn slow_handshakes(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figur
         let options = [("rate", "3000".to_owned()), ("seconds", seconds.to_string())];
         Ok(broker.load(bench, "endtoend", &options)?.0.number("p99")? / 1000.0)
     };
-    p99_ms()?;
+    warm_up(&broker.subject, p99_ms)?;
     let before = p99_ms()?;
     let options = [("connections", bench.sizes.members.to_string()), ("seconds", (seconds + 8).to_string())];
     let (beside, slow) = thread::scope(|scope| {

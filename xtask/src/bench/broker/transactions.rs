@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::MeasuredSystem;
 use super::loads::broker;
-use super::run::{Bench, Figure, less, measured, more};
+use super::run::{Bench, Figure, less, measured, more, warm_up};
 
 const PRODUCERS: u64 = 8;
 
@@ -27,8 +27,8 @@ pub fn commit(bench: &Bench, party: MeasuredSystem, records: u64, partitions: u6
     let subject = broker(bench, &settings, partitions)?;
     let run =
         || bench.load(&settings.bootstrap(), "commit", &options(records, partitions, bench.sizes.seconds));
-    // A warm-up run, which creates `__transaction_state` and lets the JVM's JIT compile its code.
-    run()?;
+    // This also creates `__transaction_state`.
+    warm_up(&subject, run)?;
     let (seen, cpu) = measured(&subject, run)?;
     subject.stop()?;
     let count = seen.number("count")?;

@@ -12,6 +12,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::Value;
 
+use super::warm_up::warm_up;
 use crate::support::install;
 use crate::support::shell::root;
 use crate::support::subject::{self, JAVA_AS_SHIPPED, Kind, Settings, Subject};
@@ -91,9 +92,8 @@ impl QueueBench {
                 process: node.process.id(),
             };
             let rivals = [ours, kafka, rabbit];
-            // Just-in-time compilers need a load before the measured ones.
             for rival in rivals {
-                rival.run(client, &format!("-connections 10 -seconds {}", self.seconds.max(10)))?;
+                warm_up(&[rival.process], || rival.run(client, "-connections 10 -seconds 10"))?;
             }
             for (name, rate) in [("tasks", 0), ("latency", RATE)].into_iter().filter(|(name, _)| wants(name))
             {
@@ -107,9 +107,8 @@ impl QueueBench {
     fn backlog(&self, client: &Path, [ours, kafka]: [Rival<'_>; 2]) -> Result<()> {
         let options = |consumers| format!("-count {} -take 500 -connections {consumers}", self.records);
         for rival in [ours, kafka] {
-            for load in ["fill", "backlog", "backlog"] {
-                Rival { load, ..rival }.run(client, &options(10))?;
-            }
+            Rival { load: "fill", ..rival }.run(client, &options(10))?;
+            warm_up(&[rival.process], || Rival { load: "backlog", ..rival }.run(client, &options(10)))?;
         }
         let ordinary = Rival { name: "Barnabas, ordinary consumer", load: "ordinary", ..ours };
         let rivals = [Rival { load: "backlog", ..ours }, Rival { load: "backlog", ..kafka }, ordinary];

@@ -87,6 +87,8 @@ pub fn measure(bench: &Bench, party: MeasuredSystem, partitions: u64, fault: Fau
     let mut probe = probe(bench, &cluster, partitions)?;
     let mut java = java_probe(&cluster)?;
     let times = match kind {
+        // A hang lasts seconds, and a kill milliseconds.
+        Kind::Barnabas if matches!(fault, Fault::Hang(_)) => bench.sizes.faults.div_ceil(5),
         Kind::Barnabas => bench.sizes.faults,
         Kind::Kafka => bench.sizes.kafka_faults,
     };

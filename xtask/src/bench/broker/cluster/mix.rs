@@ -10,8 +10,18 @@ const PARTITIONS: u64 = 200;
 /// Three nodes of Kafka and the clients can keep this rate on two processors.
 const EVENTS_PER_SECOND: u64 = 4000;
 
-pub fn measure(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
+/// Barnabas has its default of one shard for each processor.
+pub fn with_defaults(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
+    measure(bench, party, std::thread::available_parallelism()?.get())
+}
+
+pub fn with_one_shard(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
+    if party == MeasuredSystem::Barnabas { measure(bench, party, 1) } else { Ok(Vec::new()) }
+}
+
+fn measure(bench: &Bench, party: MeasuredSystem, shards: usize) -> Result<Vec<Figure>> {
     let Some(kind) = party.kind() else { return Ok(Vec::new()) };
+    let bench = &Bench { shards, ..bench.clone() };
     let mut cluster = Cluster::launch_with_tls(bench, kind, &[("min.insync.replicas", "2")])?;
     let address = cluster.bootstrap();
     cluster.nodes.until("the topic", |_| load(bench, &address, "replicated", 0).map(Some))?;

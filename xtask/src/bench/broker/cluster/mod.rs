@@ -11,12 +11,18 @@ pub mod soak;
 use super::loads::Load;
 use failover::{Fault, Timeouts};
 
+/// Whether a load repeats its fault many times, so that it needs only one round.
+pub fn repeats_itself(load: &Load) -> bool {
+    ["kill", "hang", "many"].iter().any(|start| load.name.starts_with(start))
+}
+
 pub const LOADS: &[Load] = &[
     Load {
         name: "mix",
-        about: "4,000 JSON events per second with lz4 and zstd, TLS, acks=all, 200 partitions of 3 replicas, two groups",
-        run: mix::measure,
+        about: "4,000 JSON events per second with lz4 and zstd, TLS, acks=all, 200 partitions of 3 replicas, two groups; a shard for each processor",
+        run: mix::with_defaults,
     },
+    Load { name: "mix-one-shard", about: "the same with one shard", run: mix::with_one_shard },
     Load {
         name: "replicated-1k",
         about: "1 KiB records, 6 partitions, 3 replicas, acks=all; CPU of all nodes, floor of three writes and two fetches",

@@ -4,8 +4,9 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 
-use crate::bench::broker::run::{Bench, Figure};
+use crate::bench::broker::run::{Bench, Figure, KAFKA_TUNING, less};
 use crate::bench::broker::secure;
+use crate::bench::warm_up::warm_up;
 use crate::support::node_log;
 use crate::support::quorum_nodes::{Nodes, Voters};
 use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Subject};
@@ -29,8 +30,9 @@ impl Cluster {
         let shards = bench.shards.to_string();
         let mut all =
             vec![("offsets.topic.replication.factor", "3"), ("group.initial.rebalance.delay.ms", "0")];
-        if kind == Kind::Barnabas {
-            all.push(("barnabas.shards", &shards));
+        match kind {
+            Kind::Barnabas => all.push(("barnabas.shards", &shards)),
+            Kind::Kafka => all.extend(KAFKA_TUNING),
         }
         all.extend(properties);
         let folder = bench.folder.join("broker");
@@ -51,6 +53,7 @@ impl Cluster {
         let tls = [
             ("listener.security.protocol.map", "PLAINTEXT:SSL,CONTROLLER:PLAINTEXT"),
             ("inter.broker.listener.name", "PLAINTEXT"),
+            secure::CIPHER,
             ("ssl.keystore.type", "PEM"),
             ("ssl.keystore.location", &store),
             ("ssl.truststore.type", "PEM"),
@@ -75,6 +78,11 @@ impl Cluster {
     /// CPU seconds that all nodes have used so far.
     pub fn cpu_seconds(&self) -> Result<f64> {
         self.subjects().map(Subject::cpu_seconds).sum()
+    }
+
+    /// Repeats `pass` until all nodes are warm.
+    pub fn warm_up<T>(&self, pass: impl FnMut() -> Result<T>) -> Result<()> {
+        warm_up(&Vec::from_iter(self.subjects().map(|node| node.process.id())), pass)
     }
 
     /// Creates the topics for the benchmarks. Returns how long that took, in seconds.
@@ -104,8 +112,6 @@ pub fn percentiles(middle: &'static str, high: &'static str, micros: &mut [i64])
     micros.sort_unstable();
     let at =
         |share: f64| micros.get(((micros.len() as f64 * share) as usize).min(micros.len().saturating_sub(1)));
-    let figure = |metric, value: Option<&i64>| {
-        value.map(|&value| Figure { metric, value: value as f64 / 1000.0, unit: "ms", more_is_better: false })
-    };
+    let figure = |metric, value: Option<&i64>| value.map(|&value| less(metric, value as f64 / 1000.0, "ms"));
     figure(middle, at(0.5)).into_iter().chain(figure(high, at(0.99))).collect()
 }

@@ -23,7 +23,7 @@ pub fn produce(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
             ("bytes", bytes.to_string()),
         ]
     };
-    bench.load_anywhere(&cluster.bootstrap(), "produce", &options(bytes / 8))?;
+    cluster.warm_up(|| bench.load_anywhere(&cluster.bootstrap(), "produce", &options(bytes / 16)))?;
     let before = cluster.cpu_seconds()?;
     let seen = bench.load_anywhere(&cluster.bootstrap(), "produce", &options(bytes))?;
     let cpu = cluster.cpu_seconds()? - before;
@@ -61,7 +61,7 @@ pub fn end_to_end(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
         ]
     };
     let seconds = bench.sizes.seconds;
-    bench.load_anywhere(&cluster.bootstrap(), "endtoend", &options(seconds / 2 + 1))?;
+    cluster.warm_up(|| bench.load_anywhere(&cluster.bootstrap(), "endtoend", &options(seconds / 2 + 1)))?;
     let before = cluster.cpu_seconds()?;
     let seen = bench.load_anywhere(&cluster.bootstrap(), "endtoend", &options(seconds))?;
     let cpu = cluster.cpu_seconds()? - before;

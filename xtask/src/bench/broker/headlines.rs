@@ -1,0 +1,37 @@
+//! The ten figures with which a page of benchmarks begins, and which its chart shows.
+
+pub struct Headline {
+    pub load: &'static str,
+    pub metric: &'static str,
+    pub title: &'static str,
+}
+
+const fn headline(load: &'static str, metric: &'static str, title: &'static str) -> Headline {
+    Headline { load, metric, title }
+}
+
+pub const ONE_NODE: &[Headline] = &[
+    headline("produce-1k", "broker CPU", "CPU to write 1 KiB records"),
+    headline("produce-100", "broker CPU", "CPU to write 100 B records"),
+    headline("produce-zstd", "broker CPU", "CPU to write zstd batches"),
+    headline("tls-produce", "broker CPU", "CPU to write over TLS"),
+    headline("fetch", "broker CPU", "CPU to serve from the page cache"),
+    headline("single", "requests per CPU second", "Small requests per CPU second"),
+    headline("end-to-end", "p99", "End-to-end latency, p99"),
+    headline("start", "resident, idle", "Memory when idle"),
+    headline("start", "start to ack", "Start, to the first acknowledged record"),
+    headline("members", "time", "Time for 1,000 members to join a group"),
+];
+
+pub const THREE_NODES: &[Headline] = &[
+    headline("mix", "CPU of three nodes", "Production mix: CPU"),
+    headline("mix", "p50", "Production mix: end-to-end latency, p50"),
+    headline("mix", "p99", "Production mix: end-to-end latency, p99"),
+    headline("mix", "resident, three nodes", "Production mix: memory"),
+    headline("replicated-1k", "CPU of three nodes", "CPU to replicate 1 KiB records"),
+    headline("replicated-1k", "rate", "Rate of replicated 1 KiB records"),
+    headline("replicated-end-to-end", "p99", "Latency of one partition, p99"),
+    headline("kill-1", "Java with defaults, p50", "Pause of Java's producer after kill -9"),
+    headline("hang", "Java with defaults, p50", "Pause of Java's producer after a hang"),
+    headline("rolling", "longest pause, tried every 10 ms", "Longest pause in a rolling restart"),
+];
