@@ -213,9 +213,9 @@ impl<A: Actor> Reactor<A> {
         self.traffic.on_opened(usize::from(listener.0));
         self.connections.insert(connection);
         let event = Event::ConnectionOpened { connection: id, listener, peer, local };
-        self.actor.step(now, event, &mut self.effects);
+        self.step(now, event);
         if let Some(principal) = principal {
-            self.actor.step(now, Event::ClientCertificate { connection: id, principal }, &mut self.effects);
+            self.step(now, Event::ClientCertificate { connection: id, principal });
         }
         true
     }

@@ -44,7 +44,7 @@ impl<A: Actor> Reactor<A> {
             DialStatus::Waiting => return,
             DialStatus::Failed(reason) => {
                 self.secure_dials.remove(&id);
-                return self.actor.step(now, Event::DialFailed { connection: id, reason }, &mut self.effects);
+                return self.step(now, Event::DialFailed { connection: id, reason });
             }
             DialStatus::Connected(socket) => socket,
         };
@@ -76,7 +76,7 @@ impl<A: Actor> Reactor<A> {
     fn fail_secure_dial(&mut self, now: Time, id: ConnectionId, address: &Address, why: &str) {
         self.secure_dials.remove(&id);
         self.warn_about_client(now, &format!("cannot connect to the node at {address}: {why}"));
-        self.actor.step(now, Event::ConnectionClosed { connection: id }, &mut self.effects);
+        self.step(now, Event::ConnectionClosed { connection: id });
     }
 
     fn open_dialed(&mut self, now: Time, id: ConnectionId, socket: TcpStream, tls: Option<Box<TlsSession>>) {
@@ -93,7 +93,7 @@ impl<A: Actor> Reactor<A> {
         mark_dirty(&mut connection, &mut self.dirty);
         self.connections.insert(connection);
         self.prepare_login(id);
-        self.actor.step(now, Event::Dialed { connection: id }, &mut self.effects);
+        self.step(now, Event::Dialed { connection: id });
     }
 
     /// Sends a request of the actor, at once or after a login.
@@ -131,7 +131,7 @@ impl<A: Actor> Reactor<A> {
     pub(super) fn on_dialed_frame(&mut self, now: Time, id: ConnectionId, bytes: Bytes) {
         let login = self.connections.get_mut(id).and_then(|connection| connection.node_login.as_mut());
         if login.is_none_or(|login| login.is_for_actor()) {
-            return self.actor.step(now, Event::Frame { connection: id, bytes }, &mut self.effects);
+            return self.step(now, Event::Frame { connection: id, bytes });
         }
         self.continue_login(now, id, |login| login.on_response(now.monotonic_us, bytes));
     }

@@ -182,6 +182,8 @@ pub struct Reactor<A> {
     /// The listeners of this thread. The entry of a closed listener is `None`.
     acceptors: Vec<Option<Acceptor>>,
     effects: Vec<Effect>,
+    /// Whether the actor has had an event since its last `end_of_turn`.
+    has_deferred_work: bool,
     dirty: Vec<ConnectionId>,
     /// The actors for which this thread has queued messages without waking them.
     to_wake: Vec<ActorId>,
@@ -269,6 +271,7 @@ impl<A: Actor> Reactor<A> {
             buffered_input: Vec::new(),
             acceptors: Vec::new(),
             effects,
+            has_deferred_work: false,
             dirty: Vec::new(),
             to_wake: Vec::new(),
             wake_at_us: None,
@@ -318,6 +321,7 @@ impl<A: Actor> Reactor<A> {
             }
             self.on_time(now);
             self.actor.end_of_turn(now, &mut self.effects);
+            self.has_deferred_work = false;
             while !self.effects.is_empty() || !self.dirty.is_empty() {
                 self.run_effects(now);
                 // If a socket write fails during this flush, the actor is notified and may emit more effects.
@@ -328,8 +332,14 @@ impl<A: Actor> Reactor<A> {
         Ok(())
     }
 
+    fn step(&mut self, now: Time, event: Event) {
+        self.has_deferred_work = true;
+        self.actor.step(now, event, &mut self.effects);
+    }
+
     fn timeout(&self, now_us: u64) -> Option<Timespec> {
-        if !self.buffered_input.is_empty() {
+        // Effects cause events too: a response lets the next frame in, and a failed write closes its connection.
+        if self.has_deferred_work || !self.buffered_input.is_empty() {
             return Some(Timespec::default());
         }
         let sweep = (!self.connections.is_empty()).then_some(self.next_sweep_us);
@@ -358,7 +368,7 @@ impl<A: Actor> Reactor<A> {
             }
             match self.mailbox.take() {
                 None => return,
-                Some(Mail::Event(event)) => self.actor.step(now, event, &mut self.effects),
+                Some(Mail::Event(event)) => self.step(now, event),
                 Some(Mail::Accepted(socket, arrival)) => self.open(now, socket, arrival, None),
                 Some(Mail::Moved(connection, introduction)) => self.on_moved(now, *connection, &introduction),
                 Some(Mail::AcceptSecured(arrival, handshake)) => {

@@ -38,7 +38,7 @@ impl<A: Actor> Reactor<A> {
         connection.permit = None;
         connection.starved = false;
         connection.dirty = false;
-        self.actor.step(now, Event::ConnectionClosed { connection: id }, &mut self.effects);
+        self.step(now, Event::ConnectionClosed { connection: id });
         self.mailboxes.post(owner, Mail::Moved(Box::new(connection), introduction));
         true
     }

@@ -146,7 +146,7 @@ impl<A: Actor> Reactor<A> {
                 api.on_request(i16::from_be_bytes([version, version_low]));
             }
             let earlier_effects = self.effects.len();
-            self.actor.step(now, Event::Frame { connection: id, bytes }, &mut self.effects);
+            self.step(now, Event::Frame { connection: id, bytes });
             if !has_more {
                 return;
             }
@@ -164,7 +164,7 @@ impl<A: Actor> Reactor<A> {
         if let Some(connection) = self.remove(id)
             && !connection.closing
         {
-            self.actor.step(now, Event::ConnectionClosed { connection: id }, &mut self.effects);
+            self.step(now, Event::ConnectionClosed { connection: id });
         }
     }
 

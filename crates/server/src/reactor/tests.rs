@@ -38,6 +38,8 @@ pub const UNANSWERED: u8 = 8;
 pub const UNWRITTEN: u8 = 7;
 /// A request with this API version makes the test actor mute the connection for `MUTE_US`.
 const MUTING: u8 = 6;
+/// The test actor answers a request with this API version at the end of the turn.
+const DEFERRED: u8 = 5;
 const MUTE_US: u64 = 30_000;
 
 #[derive(Debug, PartialEq, Eq)]
@@ -51,6 +53,7 @@ struct Slow {
     seen: mpsc::Sender<Seen>,
     unwritten: Vec<Bytes>,
     unanswered: VecDeque<(ConnectionId, bool)>,
+    deferred: Vec<ConnectionId>,
 }
 
 impl Actor for Slow {
@@ -64,6 +67,7 @@ impl Actor for Slow {
                 match bytes[3] {
                     UNWRITTEN => self.unwritten.push(bytes),
                     UNANSWERED => {}
+                    DEFERRED => self.deferred.push(connection),
                     _ if bytes[1] == HELD_BACK => {}
                     _ => self.unanswered.push_back((connection, bytes[1] == 0)),
                 }
@@ -86,7 +90,9 @@ impl Actor for Slow {
         }
     }
 
-    fn end_of_turn(&mut self, _: Time, _: &mut Vec<Effect>) {}
+    fn end_of_turn(&mut self, _: Time, effects: &mut Vec<Effect>) {
+        effects.extend(self.deferred.drain(..).map(|connection| Effect::NoReply { connection }));
+    }
 }
 
 pub struct TestReactor {
@@ -130,7 +136,12 @@ fn start_among(
     let thread = thread::spawn(move || {
         let _log = tracing::dispatcher::set_default(&log);
         let parts = ReactorOptions {
-            actor: Slow { seen: seen_by, unwritten: Vec::new(), unanswered: VecDeque::new() },
+            actor: Slow {
+                seen: seen_by,
+                unwritten: Vec::new(),
+                unanswered: VecDeque::new(),
+                deferred: Vec::new(),
+            },
             effects: Vec::new(),
             id,
             clock: Clock::start(),
@@ -227,6 +238,21 @@ fn requests_are_carried_out_after_their_sender_has_disconnected() {
         assert_eq!(seen, &expected()[1..], "{name}");
         stop(reactor);
     }
+}
+
+#[test]
+fn a_frame_that_a_response_lets_in_gets_the_end_of_a_turn() {
+    let reactor = start(SHARD);
+    let mut client = connect(&reactor);
+    // Without those turns, each pair of frames would wait five seconds for the next sweep.
+    let count = 100;
+    client
+        .write_all(&Vec::from_iter((0..count).flat_map(|number| [0, 0, 0, 5, 0, 0, 0, DEFERRED, number])))
+        .unwrap();
+    for number in 0..count {
+        assert_eq!(reactor.seen.recv_timeout(std::time::Duration::from_secs(4)), Ok(Seen::Frame(number)));
+    }
+    stop(reactor);
 }
 
 /// Builds a frame in wire format that contains `number`, padded to `size` bytes.

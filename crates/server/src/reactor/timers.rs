@@ -29,7 +29,7 @@ impl<A: Actor> Reactor<A> {
         }
         if self.wake_at_us.is_some_and(|at| at <= now.monotonic_us) {
             self.wake_at_us = None;
-            self.actor.step(now, Event::Tick, &mut self.effects);
+            self.step(now, Event::Tick);
         }
         if now.monotonic_us >= self.next_sweep_us {
             let shortest_us = self.settings.idle_us.min(self.settings.transport.login_timeout_us());
