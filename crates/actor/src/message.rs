@@ -18,6 +18,7 @@ use crate::call::Call;
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
 use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
 use crate::loggers::Levels;
+use crate::metrics::TopicCounts;
 use crate::served_apis::served_versions;
 use crate::share_part::{ShareAcknowledgePart, ShareFetchPart, ShareFetchReply, ShareSessionKey};
 
@@ -125,8 +126,8 @@ pub enum Message {
     /// The current log levels of this process. An actor that changes a level sends this message to all other actors.
     LogLevels(Arc<Levels>),
     /// Shard to shard: a fetch on the sending shard is no longer waiting, so the receiver can stop watching partitions
-    /// for it.
-    CancelFetchWatch { id: WorkId },
+    /// for it. `served` is what the response has of the receiver's partitions, for their metrics.
+    CancelFetchWatch { id: WorkId, served: Vec<(TopicIdPartition, TopicCounts)> },
     /// Shard to shard: a follower's fetch session on the sending shard has ended.
     SessionEnded { session: i32 },
     /// Shard to shard: a share session on the sending shard has ended, so its member's records are released.

@@ -1,6 +1,8 @@
 //! Reads one partition for a fetch: checks which offsets the reader may see, and returns the records together with the
 //! high watermark and other partition state.
 
+use std::collections::BTreeMap;
+
 use actor::event::ShardId;
 use actor::fetch_part::FetchConditions;
 use actor::fetch_part::{PartitionFetch, PartitionFetchResult};
@@ -16,6 +18,9 @@ use crate::page_cache::uncache_old_records;
 use crate::partition::Partition;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
+
+/// What a response has of the partitions of each other shard.
+pub(crate) type ServedElsewhere = BTreeMap<ShardId, Vec<(TopicIdPartition, TopicCounts)>>;
 
 /// The number of bytes that may still be added to a response. If the response has no records yet, one batch is added
 /// even if it exceeds the limits.
@@ -180,27 +185,28 @@ impl Shard {
         PartitionFetchResult { log_start_offset, records: Bytes::from(producers).into(), size, ..failed }
     }
 
-    /// Updates the metrics for a consumer's fetch of one partition. If another shard owns the partition, that shard
-    /// updates the per-partition counters, and this shard only updates the total for all topics.
+    /// Updates the metrics for one partition in the response to a consumer. If another shard owns the partition, its
+    /// counts go into `elsewhere`, for that shard's `count_served`.
     pub(crate) fn count_read(
         &mut self,
         place: Option<(TopicIdPartition, ShardId)>,
         outcome: &PartitionFetchResult,
+        elsewhere: &mut ServedElsewhere,
     ) {
         let counts = read_counts(outcome);
         self.metrics.all_topics.add(&counts);
-        if let Some((id, owner)) = place
-            && owner == self.id
-            && let Some(partition) = self.partitions.get_mut(&id)
-        {
-            partition.counts.add(&counts);
+        match place {
+            Some((id, owner)) if owner == self.id => self.count_served(&[(id, counts)]),
+            Some((id, owner)) => elsewhere.entry(owner).or_default().push((id, counts)),
+            None => {}
         }
     }
 
-    /// Updates the metrics for a partition that this shard has read on behalf of another shard's fetch.
-    pub(crate) fn count_read_for_other(&mut self, id: &TopicIdPartition, outcome: &PartitionFetchResult) {
-        if let Some(partition) = self.partitions.get_mut(id) {
-            partition.counts.add(&read_counts(outcome));
+    pub(crate) fn count_served(&mut self, served: &[(TopicIdPartition, TopicCounts)]) {
+        for (id, counts) in served {
+            if let Some(partition) = self.partitions.get_mut(id) {
+                partition.counts.add(counts);
+            }
         }
     }
 

@@ -16,7 +16,7 @@ use types::TopicIdPartition;
 
 use crate::fetch_session::{Answered, FetchKind, SessionRequest};
 use crate::handlers::replica_fetch;
-use crate::partition_read::ReadBudget;
+use crate::partition_read::{ReadBudget, ServedElsewhere};
 use crate::purgatory::NEVER;
 use crate::shard::{Answer, Origin, Shard, Turn};
 use crate::watch::Watcher;
@@ -224,7 +224,7 @@ fn start(shard: &mut Shard, turn: &mut Turn, mut wait: FetchWait, max_wait_ms: i
     let part_conditions = wait.conditions.clone();
     wait.conditions.is_first_read = false;
     if wait.elsewhere.is_empty() && (max_wait_ms <= 0 || wait.is_satisfied()) {
-        return Answer::Response(wait.finish(shard, turn));
+        return Answer::Response(wait.finish(shard, turn, &mut ServedElsewhere::new()));
     }
     let id = shard.new_work();
     let waits = max_wait_ms > 0 && shard.requests.fetches.len() < shard.node.limits.purgatory_rows;
@@ -253,9 +253,6 @@ pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part:
     let mut partitions = Vec::new();
     for (index, id, item) in part.items {
         let outcome = shard.read_partition(turn, &id, &item, &part.conditions, &mut budget);
-        if !part.conditions.is_from_replica() {
-            shard.count_read_for_other(&id, &outcome);
-        }
         outcomes.push((index, outcome));
         partitions.push(id);
     }
@@ -324,14 +321,14 @@ pub(crate) fn on_expired(shard: &mut Shard, turn: &mut Turn, id: WorkId, mut wai
 /// Drops a waiting fetch because its connection is closed. Otherwise the fetch would be kept until its deadline.
 pub(crate) fn abandon(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
     if let Some(wait) = shard.requests.fetches.take(id) {
-        forget(shard, turn, id, &wait);
+        forget(shard, turn, id, &wait.elsewhere, ServedElsewhere::new());
     }
 }
 
-fn forget(shard: &mut Shard, turn: &mut Turn, id: WorkId, wait: &FetchWait) {
+fn forget(shard: &mut Shard, turn: &mut Turn, id: WorkId, owners: &[ShardId], mut served: ServedElsewhere) {
     shard.unwatch(Watcher { shard: shard.id, id });
-    for &owner in &wait.elsewhere {
-        turn.send(owner, Message::CancelFetchWatch { id });
+    for owner in owners {
+        turn.send(*owner, Message::CancelFetchWatch { id, served: served.remove(owner).unwrap_or_default() });
     }
 }
 
@@ -341,9 +338,11 @@ fn complete_if_satisfied(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
         return;
     }
     if let Some(wait) = shard.requests.fetches.take(id) {
-        forget(shard, turn, id, &wait);
         let call = wait.call;
-        let response = wait.finish(shard, turn);
+        let owners = wait.elsewhere.clone();
+        let mut served = ServedElsewhere::new();
+        let response = wait.finish(shard, turn, &mut served);
+        forget(shard, turn, id, &owners, served);
         shard.answer(turn, call, Answer::Response(response));
     }
 }
@@ -414,7 +413,7 @@ impl FetchWait {
         }
     }
 
-    fn finish(mut self, shard: &mut Shard, turn: &mut Turn) -> Response {
+    fn finish(mut self, shard: &mut Shard, turn: &mut Turn, served: &mut ServedElsewhere) -> Response {
         if !self.elsewhere.is_empty() {
             self.keep_within_limit();
         }
@@ -450,7 +449,7 @@ impl FetchWait {
             }
             match self.conditions.is_from_replica() {
                 true => shard.metrics.replication_bytes_out += outcome.size,
-                false => shard.count_read(location.ok(), &outcome),
+                false => shard.count_read(location.ok(), &outcome, served),
             }
             if !names_leaders {
                 outcome.leader = None;

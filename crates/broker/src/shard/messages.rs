@@ -55,7 +55,10 @@ impl Shard {
             Message::LogLevels(levels) => {
                 actor::requests::broker_loggers::on_levels(&mut self.loggers, &levels, turn.effects)
             }
-            Message::CancelFetchWatch { id } => self.unwatch(Watcher { shard, id }),
+            Message::CancelFetchWatch { id, served } => {
+                self.unwatch(Watcher { shard, id });
+                self.count_served(&served);
+            }
             Message::DirectoryFailed { directory } => {
                 self.take_directory_offline(directory);
             }

@@ -565,3 +565,27 @@ fn only_a_topic_that_trusts_headers_takes_a_batch_that_cannot_be_decompressed() 
     assert_ne!(produce(&mut node, client, "checks", vec![(0, broken.clone().into())])[0].0, 0);
     assert_eq!(produce(&mut node, client, "trusts", vec![(0, broken.into())]), [(0, 0)]);
 }
+
+#[test]
+fn a_partition_counts_the_bytes_of_the_response_and_not_those_of_each_read() {
+    for shards in [1, 3] {
+        let mut node = Node::new(shards);
+        let id = node.create_topic("t", 6, &[]);
+        let producer = node.connect(0);
+        let consumer = node.connect(0);
+        let all = Vec::from_iter((0..6).map(|partition| (partition, 0)));
+        // The fetch reads again after each record, and its limit then drops some of what it has read.
+        let max_bytes = 20 * batch(&["a"]).len() as i32;
+        node.send(consumer, 12, FetchRequest { max_bytes, ..fetch_request("t", id, &all, 500, max_bytes) });
+        node.run();
+        for _ in 0..4 {
+            produce(&mut node, producer, "t", (0..6).map(|partition| (partition, batch(&["a"]))).collect());
+        }
+        node.pass(500);
+        let response = fetched(node.take_reply(consumer).unwrap());
+        let sent: u64 = response.responses[0].partitions.iter().map(|one| one.records.size()).sum();
+        assert_eq!(node.count_waiting_fetches(), 0);
+        assert!(sent > 0);
+        assert_eq!(node.partition_bytes_out, sent, "{shards} shards");
+    }
+}

@@ -42,6 +42,8 @@ pub struct Node {
     pub muted_until: BTreeMap<ConnectionId, u64>,
     /// The number of waiting fetches, according to the shards' most recent metrics.
     pub waiting_fetches: u64,
+    /// The bytes that consumers got, summed over the partitions in those metrics.
+    pub partition_bytes_out: u64,
     pub silences: usize,
     pub log: Vec<String>,
     pub stopped: usize,
@@ -144,6 +146,7 @@ impl Node {
             closed: Vec::new(),
             muted_until: BTreeMap::new(),
             waiting_fetches: 0,
+            partition_bytes_out: 0,
             silences: 0,
             log: Vec::new(),
             stopped: 0,
@@ -340,6 +343,7 @@ impl Node {
 
     pub fn count_waiting_fetches(&mut self) -> u64 {
         self.waiting_fetches = 0;
+        self.partition_bytes_out = 0;
         for shard in 0..self.shards.len() {
             self.step(shard, Event::ReadMetrics);
         }
@@ -474,7 +478,11 @@ impl Node {
                 Effect::Stopped => self.stopped += 1,
                 Effect::Fatal { reason } if self.fatal_allowed => self.fatal.push(reason),
                 Effect::Fatal { reason } => panic!("{reason}"),
-                Effect::Metrics(metrics) => self.waiting_fetches += metrics.purgatory_fetch,
+                Effect::Metrics(metrics) => {
+                    self.waiting_fetches += metrics.purgatory_fetch;
+                    self.partition_bytes_out +=
+                        metrics.partitions.iter().map(|row| row.counts.bytes_out).sum::<u64>();
+                }
                 Effect::Reconfigured { properties } => self.reconfigured = Some(properties),
                 Effect::LogLevels(levels) => self.log_levels = Some(levels),
                 Effect::Mute { connection, until_monotonic_us } => {
