@@ -3,8 +3,11 @@
 use std::borrow::Cow;
 use std::ops::Deref;
 
+use types::Offset;
+
 use crate::compression::{CompressionError, Decompressor, decompress};
-use crate::header::{HEADER_SIZE, Header, at};
+use crate::header::{HEADER_SIZE, Header, TimestampType, at};
+use crate::walk::{RecordSource, SliceSource, StreamSource};
 use crate::{BatchError, RecordError, Records, crc32c};
 
 /// One complete batch: its header and its encoded records.
@@ -65,6 +68,41 @@ impl<'a> Batch<'a> {
     /// Iterates over the records. `data` must be what `Batch::data` returned for this batch.
     pub fn records<'d>(&self, data: &'d [u8]) -> Records<'d> {
         Records::new(self.header, data)
+    }
+
+    /// The offset and the timestamp of the first record for which `fits` returns true. A compressed batch is
+    /// decompressed piece by piece, and only up to that record.
+    pub fn find_record(
+        &self,
+        bytes_max: usize,
+        fits: impl Fn(Offset, i64) -> bool,
+    ) -> Result<Option<(Offset, i64)>, RecordError> {
+        match self.is_compressed() {
+            false => self.find_in(SliceSource::new(self.payload()), fits),
+            true => self.find_in(StreamSource::new(self.decompressor(bytes_max)?), fits),
+        }
+    }
+
+    fn find_in(
+        &self,
+        mut source: impl RecordSource,
+        fits: impl Fn(Offset, i64) -> bool,
+    ) -> Result<Option<(Offset, i64)>, RecordError> {
+        if self.record_count() < 0 {
+            return Err(RecordError::Count(self.record_count()));
+        }
+        for _ in 0..self.record_count() {
+            let record = source.walk_record()?;
+            let offset = Offset(self.base_offset().0.wrapping_add(record.offset_delta.into()));
+            let timestamp = match self.timestamp_type() {
+                TimestampType::CreateTime => self.base_timestamp().wrapping_add(record.timestamp_delta),
+                TimestampType::LogAppendTime => self.max_timestamp(),
+            };
+            if fits(offset, timestamp) {
+                return Ok(Some((offset, timestamp)));
+            }
+        }
+        source.finish().map(|()| None)
     }
 
     pub(crate) fn decompressor(&self, bytes_max: usize) -> Result<Decompressor<'a>, RecordError> {

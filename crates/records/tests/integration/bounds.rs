@@ -32,6 +32,23 @@ fn output_above_the_limit_is_an_error() {
 }
 
 #[test]
+fn a_search_decompresses_only_up_to_its_record() {
+    for codec in [Codec::Gzip, Codec::Snappy, Codec::Lz4, Codec::Zstd] {
+        let mut builder =
+            BatchBuilder::new(BatchOptions { compression: Compression::new(codec), ..Default::default() });
+        for timestamp in 100..140 {
+            builder.append(timestamp, None, Some(&vec![0; MIB / 10]), &[]).unwrap();
+        }
+        let bytes = builder.build_vec().unwrap();
+        let batch = records::Batch::exact(&bytes).unwrap();
+        let find = |bytes_max, least| batch.find_record(bytes_max, |_, timestamp| timestamp >= least);
+        assert_eq!(find(MIB, 102).unwrap(), Some((types::Offset(2), 102)), "{codec}");
+        assert!(find(MIB, 139).is_err(), "{codec}");
+        assert_eq!(find(5 * MIB, 140).unwrap(), None, "{codec}");
+    }
+}
+
+#[test]
 fn output_of_exactly_the_limit_is_allowed() {
     for codec in Codec::ALL {
         for size in [0, 1, 16 * 1024, 32 * 1024, 64 * 1024, 100_000] {

@@ -121,17 +121,15 @@ fn find_record(
 ) -> std::result::Result<Option<TimestampAndOffset>, ReadError> {
     let corrupt = |error: &dyn std::fmt::Display| ReadError::Corrupt(error.to_string());
     let batch = Batch::exact(bytes).map_err(|error| corrupt(&error))?;
-    let data = batch.data(bytes_max).map_err(|error| corrupt(&error))?;
-    for record in batch.records(&data) {
-        let record = record.map_err(|error| corrupt(&error))?;
-        let fits = match wanted {
-            TimestampSearch::AtOrAfter(timestamp) => record.timestamp >= timestamp,
-            TimestampSearch::Exactly(timestamp) => record.timestamp == timestamp,
-        };
-        if fits && record.offset >= start {
-            let (timestamp, offset) = (record.timestamp, record.offset);
-            return Ok(Some(TimestampAndOffset { timestamp, offset, leader_epoch: batch.leader_epoch() }));
-        }
-    }
-    Ok(None)
+    let fits = |offset, timestamp| match wanted {
+        _ if offset < start => false,
+        TimestampSearch::AtOrAfter(least) => timestamp >= least,
+        TimestampSearch::Exactly(exact) => timestamp == exact,
+    };
+    let found = batch.find_record(bytes_max, fits).map_err(|error| corrupt(&error))?;
+    Ok(found.map(|(offset, timestamp)| TimestampAndOffset {
+        timestamp,
+        offset,
+        leader_epoch: batch.leader_epoch(),
+    }))
 }

@@ -5,7 +5,10 @@ use types::{Offset, ProducerId};
 
 use super::Log;
 use crate::error::{ReadError, Result};
-use crate::segment::AbortedTransaction;
+use crate::segment::{AbortedTransaction, Folder, Segment};
+
+/// The first guess at how many offsets a read covers.
+const FIRST_SPAN: i64 = 256;
 
 impl Log {
     /// The first offset of the oldest unstable transaction. A transaction is unstable while it is open or its marker is
@@ -53,16 +56,26 @@ impl Log {
             // transactions up to `upper_bound`.
             return Ok(self.aborted_transactions(from, upper_bound)?);
         };
-        let mut aborted = self.aborted_transactions(from, upper_bound.min(next_base))?;
-        let (segment, folder) = self.segment(first)?;
         let end_position = u64::from(start.position) + size;
-        let mut is_after_read = |offset| {
+        let is_after_read = |segment: &mut Segment, folder: &Folder, offset| {
             // If the lookup fails, keep the transaction in the list. An unnecessary entry does no harm.
             let found = segment.find_batch(folder, offset).ok().flatten();
             found.is_some_and(|batch| u64::from(batch.position) >= end_position)
         };
-        let count =
-            aborted.partition_point(|one| one.first_offset <= from || !is_after_read(one.first_offset));
+        // Reading all later entries of the segment for each fetch would make catching up quadratic.
+        let mut end = upper_bound.min(next_base);
+        let mut span = FIRST_SPAN;
+        while span < end.0.saturating_sub(from.0) {
+            if is_after_read(segment, folder, from.plus(span)) {
+                end = from.plus(span);
+            }
+            span = span.saturating_mul(4);
+        }
+        let mut aborted = self.aborted_transactions(from, end)?;
+        let (segment, folder) = self.segment(first)?;
+        let count = aborted.partition_point(|one| {
+            one.first_offset <= from || !is_after_read(segment, folder, one.first_offset)
+        });
         aborted.truncate(count);
         Ok(aborted)
     }

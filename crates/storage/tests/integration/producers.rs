@@ -32,6 +32,28 @@ fn end(log: &mut Log, id: i64, epoch: i16, coordinator_epoch: i32, commit: bool)
 }
 
 #[test]
+fn a_read_looks_only_at_the_aborted_transactions_near_it() {
+    let system = system();
+    let mut log = create(&system, &LogConfig::default());
+    for sequence in 0..5000 {
+        send(&mut log, (1, 0, sequence, true), 1).unwrap();
+        end(&mut log, 1, 0, 0, false).unwrap();
+        log.on_high_watermark(log.end_offset());
+    }
+    let pair_bytes = log.size() / 5000;
+    for (from, count) in [(0, 1), (2000, 128), (2000, 129), (2000, 500), (9990, 5)] {
+        system.start_trace();
+        let aborted = log.aborted_in_read(Offset(from), count * pair_bytes, log.end_offset()).unwrap();
+        let expected = (from..).step_by(2).take(count as usize);
+        assert!(aborted.iter().map(|one| one.first_offset.0).eq(expected), "{from}, {count}");
+        let calls = system.take_trace();
+        let of_index = calls.iter().filter(|call| call.path.extension().is_some_and(|it| it == "txnindex"));
+        let bytes: u64 = of_index.map(|call| call.size).sum();
+        assert!((1..1000 * 34).contains(&bytes), "{from}, {count}: {bytes} bytes");
+    }
+}
+
+#[test]
 fn sequences() {
     let system = system();
     let mut log = create(&system, &LogConfig::default());
