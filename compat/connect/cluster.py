@@ -317,10 +317,19 @@ def scale(arguments):
             deaths.append((role, killed, time.time(), {job for job, state in before.items() if state[1] == victim.id}))
             if role == 'a follower':
                 group.start('barnabas')
-        statuses = group.records('status')
+        # A running task also writes its status to report progress, which changes neither its state nor its worker.
+        latest = {}
+        changes = []
+        for at, key, status in group.records('status'):
+            if key.startswith('status-topic-'):
+                continue
+            state = (status['state'], status['worker_id'])
+            if latest.get(key) != state:
+                changes.append((at, key))
+            latest[key] = state
         for role, killed, ended, jobs in deaths:
             keys = {f'status-connector-{name}' if task is None else f'status-task-{name}-{task}' for name, task in jobs}
-            since = [(at - killed, key) for at, key, _ in statuses if killed < at < ended and not key.startswith('status-topic-')]
+            since = [(at - killed, key) for at, key in changes if killed < at < ended]
             times = [at for at, key in since if key in keys]
             disturbed = {key for _, key in since} - keys
             print(f'scale: {role} is killed; its {len(jobs)} connectors and tasks run again after {min(times):.1f} to '

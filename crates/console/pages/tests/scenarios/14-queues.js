@@ -101,7 +101,8 @@ export default async function ({ cluster, visit }) {
   await second.tell("reject", [again[0]]);
   await second.tell("acknowledge", [again[1]]);
   await user.tab("Partitions");
-  await user.row("parcels-to-pack", "9").waitFor();
+  // Apache Kafka stores its start offset with the next write, so it can stay behind although the lag is 0.
+  await user.row("parcels-to-pack", ...(cluster.isKafka ? [] : ["9"])).waitFor();
   await user.figure("Lag", "0");
   if (!cluster.isKafka) await resendLetters(user, cluster, first);
   await user.follow("Offsets and members");

@@ -1,7 +1,6 @@
 // With 10,000 topics, the list still asks for one page at a time, and search, order and export cover all topics.
 
 import assert from "node:assert/strict";
-import { until } from "../processes.js";
 import { createTopics } from "../wire.js";
 
 const COUNT = 10_000;
@@ -17,7 +16,8 @@ export default async function ({ cluster, visit }) {
       Array.from({ length: BATCH }, (_, index) => nameOf(first + index)),
     );
   }
-  await until("all topics", async () => (await cluster.tool("kafka-topics --list")).match(/^bulk-/gm).length === COUNT);
+  // The console may ask any broker, and this waits until each knows the later topic.
+  await cluster.createTopic("after-the-many", "--partitions 1");
   const user = await visit();
   await user.go("/topics?search=bulk");
   await user.see("1–50 of 10,000");
