@@ -13,6 +13,14 @@ use crate::support::subject::{self, Kind};
 
 /// The slowest class takes Apache Kafka half an hour.
 const CLASS_SECONDS_MAX: &str = "3600";
+/// The control ran these classes with isolated controllers, and the others with combined nodes. That choice is part of
+/// the name of a test.
+const ISOLATED: [&str; 4] = [
+    "ClientQuotasRequestTest",
+    "MetadataQuorumCommandTest",
+    "MetadataRequestTest",
+    "UncleanLeaderElectionTest",
+];
 
 #[derive(Args)]
 pub struct KafkaSuite {
@@ -33,9 +41,13 @@ impl KafkaSuite {
             fs::remove_dir_all(&folder)?;
         }
         let results = folder.join("results");
-        let mut run = Command::new(harness.join("run.sh"));
-        run.arg(&results).args(classes).env("SUITE_HOME", &home).env("SUITE_WORK", folder.join("nodes"));
-        finish(with_barnabas(&mut run)?)?;
+        for class in classes {
+            let is_isolated = ISOLATED.iter().any(|name| class.rsplit('.').next() == Some(name));
+            let mut run = Command::new(harness.join("run.sh"));
+            run.arg(&results).arg(class).env("SUITE_HOME", &home).env("SUITE_WORK", folder.join("nodes"));
+            run.env("SUITE_ONE_TYPE", if is_isolated { "isolated" } else { "combined" });
+            finish(with_barnabas(&mut run)?)?;
+        }
 
         let ours = folder.join("ours.json");
         finish(Command::new(harness.join("score.py")).arg(&results).arg("--out").arg(&ours))?;
@@ -57,8 +69,6 @@ fn with_barnabas(run: &mut Command) -> Result<&mut Command> {
     );
     run.env("SUITE_START", r#""$SUITE_BINARY" server {config} --override barnabas.metrics.listener="#);
     run.env("SUITE_STORE_KEY", "barnabas.remote.url");
-    // The control ran with this choice, which is part of the names of the tests.
-    run.env("SUITE_ONE_TYPE", "combined");
     // A test of ConfigCommandIntegrationTest expects the root logger at this level.
     run.env("BARNABAS_LOG", "error");
     Ok(run.env("SUITE_CLASS_SECONDS", CLASS_SECONDS_MAX))
