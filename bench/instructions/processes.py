@@ -4,7 +4,7 @@ import contextlib
 import socket
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 
 TIMEOUT_S = 300
@@ -48,12 +48,12 @@ class Counted:
 
 
 @contextlib.contextmanager
-def counted(command: list[str], port: int, directory: Path) -> Iterator[Counted]:
-    """Starts the command, and waits until it listens on `port`."""
+def counted(command: list[str], port: int, directory: Path, options: Sequence[str] = ()) -> Iterator[Counted]:
+    """Starts the command with further `options` of callgrind, and waits until it listens on `port`."""
     callgrind = ["valgrind", "--quiet", "--tool=callgrind", "--fair-sched=yes", "--callgrind-out-file=callgrind.%p"]
     log = directory / f"{command[1]}.log"
     with log.open("w") as output:
-        process = subprocess.Popen(callgrind + command, cwd=directory, stdout=output, stderr=output)
+        process = subprocess.Popen([*callgrind, *options, *command], cwd=directory, stdout=output, stderr=output)
     try:
         wait_until(f"port {port}", lambda: process.poll() is not None or is_listening(port))
         if process.poll() is not None:

@@ -1,20 +1,54 @@
-//! Has the linker pack the binary's relocations, where the C library can load them. Unpacked, they take 4 MiB, which
-//! every process reads at its start and then keeps in memory.
+//! Has the linker lay the binary out so that a process touches less of it.
 
-use std::env;
+use std::path::Path;
 use std::process::Command;
+use std::{env, fs, io};
 
 /// The first version of glibc that supports `DT_RELR`.
 const GLIBC_MIN: (u32, u32) = (2, 36);
+const STARTUP_FUNCTIONS: &str = include_str!("startup-functions.txt");
 
-fn main() {
+fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
-    let target = env::var("TARGET").unwrap_or_default();
-    // In a cross build, this machine's C library says nothing about the target's.
-    let is_native = env::var("HOST").is_ok_and(|host| host == target);
-    if is_native && target == "x86_64-unknown-linux-gnu" && glibc_version() >= Some(GLIBC_MIN) {
+    let target = variable("TARGET");
+    // In a cross build, this machine's C library and linker say nothing about the target's.
+    if variable("HOST") != target || target != "x86_64-unknown-linux-gnu" {
+        return Ok(());
+    }
+    // Unpacked relocations take 4 MiB, which every process reads at its start and then keeps in memory.
+    if glibc_version() >= Some(GLIBC_MIN) {
         println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
     }
+    // Only the profile `dist` has this level, and the list is from its binary.
+    if variable("OPT_LEVEL") == "3" && !has_own_linker() {
+        let script = Path::new(&variable("OUT_DIR")).join("startup.ld");
+        fs::write(&script, linker_script())?;
+        println!("cargo::rustc-link-arg-bins=-T{}", script.display());
+    }
+    Ok(())
+}
+
+fn variable(name: &str) -> String {
+    env::var(name).unwrap_or_default()
+}
+
+/// mold and gold refuse the script.
+fn has_own_linker() -> bool {
+    !variable("RUSTC_LINKER").is_empty() || variable("CARGO_ENCODED_RUSTFLAGS").contains("link")
+}
+
+/// Puts the functions that every node runs side by side. Linux maps 64 KiB around each byte of code that runs, so
+/// scattered ones bring several times their size into memory. A name that no longer exists has no effect.
+fn linker_script() -> String {
+    let mut script = "SECTIONS { .text.node : {\n".to_owned();
+    for group in STARTUP_FUNCTIONS.split("\n\n") {
+        script += "*(\n";
+        for name in group.lines().filter(|line| !line.starts_with('#')) {
+            script += &format!(".text.{name}* .text.unlikely.{name}*\n");
+        }
+        script += ")\n";
+    }
+    script + "} } INSERT BEFORE .text;\n"
 }
 
 fn glibc_version() -> Option<(u32, u32)> {
