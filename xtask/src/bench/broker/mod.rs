@@ -161,7 +161,9 @@ impl BrokerBench {
         let path = folder.join(format!("{name}-{}.json", self.nodes));
         let options =
             (self.quick, self.shards, &self.without, self.recovery_gib, self.cleaning_gib, self.fill_gib);
-        let conditions = format!("{options:?} and {}", version_and_hardware()?);
+        // Many builds have the same version.
+        let built = subject::binary().ok().and_then(|binary| fs::metadata(binary).ok()?.modified().ok());
+        let conditions = format!("{options:?}, a binary of {built:?} and {}", version_and_hardware()?);
         if self.resume { Results::resume(path, &conditions) } else { Ok(Results::new(path, conditions)) }
     }
 
