@@ -1,5 +1,9 @@
 //! The ten figures with which a page of benchmarks begins, and which its chart shows.
 
+use anyhow::{Result, ensure};
+
+use super::results::Sample;
+
 pub struct Headline {
     pub load: &'static str,
     pub metric: &'static str,
@@ -35,3 +39,31 @@ pub const THREE_NODES: &[Headline] = &[
     headline("hang", "Java with defaults, p50", "Pause of Java's producer after a hang"),
     headline("rolling", "longest pause, tried every 10 ms", "Longest pause in a rolling restart"),
 ];
+
+/// Without this check, a renamed figure would vanish from the chart unnoticed.
+pub fn check_measured(headlines: &[Headline], samples: &[Sample]) -> Result<()> {
+    for Headline { load, metric, .. } in headlines {
+        let is_measured =
+            samples.iter().any(|sample| sample.load == *load && sample.figure.metric == *metric);
+        ensure!(
+            is_measured,
+            "the load {load} has no figure `{metric}`: correct the headline, and use --resume"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bench::broker::MeasuredSystem;
+    use crate::bench::broker::run::less;
+
+    #[test]
+    fn a_headline_without_a_figure_is_an_error() {
+        let figure = less("p99", 1.0, "ms");
+        let samples = [Sample { round: 0, load: "mix".to_owned(), party: MeasuredSystem::Barnabas, figure }];
+        assert!(check_measured(&[headline("mix", "p99", "")], &samples).is_ok());
+        assert!(check_measured(&[headline("mix", "p50", "")], &samples).is_err());
+    }
+}

@@ -224,6 +224,9 @@ impl BrokerBench {
         let (title, run, plot) = about;
         let run = format!("{run}.\n{}", version_and_hardware()?);
         let headlines = if self.nodes == 1 { headlines::ONE_NODE } else { headlines::THREE_NODES };
+        if self.is_published() {
+            headlines::check_measured(headlines, samples)?;
+        }
         let table = report::document(loads, samples, &report::About { title, run: &run, plot, headlines });
         println!("\n{table}");
         let profile = fs::read_to_string(root().join(format!("bench/PROFILE{name}.md")))?;
