@@ -33,8 +33,27 @@ pub struct PartitionFetch {
 pub struct FetchPart {
     pub items: Vec<(u32, TopicIdPartition, PartitionFetch)>,
     pub conditions: FetchConditions,
-    /// Whether the receiver must send `FetchWake` when one of the partitions changes.
-    pub watch: bool,
+    pub watch: Watch,
+}
+
+/// What the receiver of a `FetchPart` does when one of the partitions changes later.
+#[derive(Clone, Copy, Debug)]
+pub enum Watch {
+    Nothing,
+    /// It sends `FetchWake`, unless the fetch has ended.
+    Fetch,
+    /// It sends `SessionChanged` for the consumer's session with this id, even after the fetch has ended.
+    Session(i32),
+}
+
+/// A partition of a consumer's session has changed since its last read.
+#[derive(Debug)]
+pub struct SessionChange {
+    pub id: TopicIdPartition,
+    /// The fetch offset is where the last read has ended.
+    pub item: PartitionFetch,
+    /// The result of reading `item`, if the sender has done so.
+    pub outcome: Option<PartitionFetchResult>,
 }
 
 /// The part of a follower's fetch that is sent to one shard. It covers the session's partitions that this shard owns.
@@ -52,7 +71,7 @@ pub struct ReplicaFetchPart {
 }
 
 /// The fields of a fetch that apply to all its partitions.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct FetchConditions {
     pub api_version: i16,
     /// The fetching replica, or -1 for a consumer.
@@ -112,7 +131,7 @@ pub struct PartitionFetchResult {
     pub preferred_read_replica: Option<NodeId>,
     /// True if the follower should get this result at once, because the log start offset has moved.
     pub concerns_follower: bool,
-    /// True if the returned records are not in the newest segment, or if an incomplete batch was left out. The log then
+    /// True if the returned records are not in the newest segment, or if a batch was left out. The log then
     /// has more records than these, so the response need not wait for new ones.
     pub has_more: bool,
 }
@@ -138,6 +157,16 @@ impl PartitionFetchResult {
     /// Whether the fetch must be answered at once.
     pub fn is_urgent(&self) -> bool {
         self.error.is_error() || self.redirects_fetcher() || self.concerns_follower || self.has_more
+    }
+
+    /// The offset from which a consumer's fetch would find nothing, as long as the partition does not change. `None` if
+    /// the next fetch must read the partition in any case.
+    pub fn end_offset(&self, item: &PartitionFetch, conditions: &FetchConditions) -> Option<i64> {
+        if self.error.is_error() || self.redirects_fetcher() {
+            return None;
+        }
+        let visible = if conditions.read_committed { self.last_stable_offset } else { self.high_watermark };
+        Some(visible.max(item.fetch_offset))
     }
 
     /// Whether the result tells the fetcher to truncate its diverged log or to fetch from another replica.

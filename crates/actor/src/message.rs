@@ -16,7 +16,7 @@ use types::{ProducerEpoch, ProducerId, TopicIdPartition};
 use crate::authorizer::Client;
 use crate::call::Call;
 use crate::event::{ConnectionId, DirectoryIndex, ListenerId};
-use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart};
+use crate::fetch_part::{FetchPart, PartitionFetchResult, ReplicaFetchPart, SessionChange};
 use crate::loggers::Levels;
 use crate::metrics::TopicCounts;
 use crate::served_apis::served_versions;
@@ -128,6 +128,12 @@ pub enum Message {
     /// Shard to shard: a fetch on the sending shard is no longer waiting, so the receiver can stop watching partitions
     /// for it. `served` is what the response has of the receiver's partitions, for their metrics.
     CancelFetchWatch { id: WorkId, served: Vec<(TopicIdPartition, TopicCounts)> },
+    /// Shard to shard: partitions of a consumer's session on the receiving shard have changed.
+    SessionChanged { session: i32, changes: Vec<SessionChange> },
+    /// Shard to shard: what a response in a consumer's session has of the receiver's partitions.
+    SessionServed { session: i32, served: Vec<(TopicIdPartition, TopicCounts)> },
+    /// Shard to shard: a consumer's session on the sending shard has ended.
+    CancelSessionWatch { session: i32 },
     /// Shard to shard: a follower's fetch session on the sending shard has ended.
     SessionEnded { session: i32 },
     /// Shard to shard: a share session on the sending shard has ended, so its member's records are released.
@@ -151,6 +157,18 @@ pub enum Message {
     /// that the receiver sent with this `CheckpointPart::sequence`, or newer entries. Logs that were already deleted
     /// when the receiver sent those entries no longer appear in the file.
     RecoveryPointsWritten { directory: DirectoryIndex, sequence: u64 },
+}
+
+impl Message {
+    /// Whether a receiver that sleeps must be woken. The other messages matter only when it next does something.
+    pub fn is_urgent(&self) -> bool {
+        !matches!(
+            self,
+            Message::CancelFetchWatch { .. }
+                | Message::SessionServed { .. }
+                | Message::CancelSessionWatch { .. }
+        )
+    }
 }
 
 /// Messages about permits to run the log cleaner. A shard requests a permit to clean one log, shard 0 grants it, and

@@ -3,19 +3,29 @@
 //! new session there, because that shard does not know the id of the old one.
 //!
 //! There are two kinds of fetch session. Those in this module are for consumers, and for followers that fetch
-//! by topic name. Every fetch reads all partitions of the session, which is cheap for the few partitions of a
-//! consumer. Followers that fetch by topic id have thousands of partitions; for them, `replica_sessions` reads
-//! only those that may have changed.
+//! by topic name. Followers that fetch by topic id use `replica_sessions`.
+//!
+//! A consumer's fetch that may wait leaves out the partitions that are idle, and their shards report changes
+//! (`session_watch`). Each partition then goes round:
+//!
+//! ```text
+//! Due ── a fetch begins ──> InFetch ── the response ──> WatchedFrom ── a change, or another offset ──> Due
+//!                              └──── a change while a fetch waits ───┘
+//! ```
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use actor::fetch_part::{PartitionFetch, TopicKey};
+use actor::fetch_part::{FetchConditions, PartitionFetch, TopicKey};
+use actor::message::WorkId;
 use platform::{Planted, Time, is_planted};
 use protocol::ErrorCode;
 
 /// A session that has been idle for longer than this may be evicted in favour of any new session.
 const EVICTION_MS: u64 = 120_000;
+/// A fetch also reads the idle partitions if that was last done this long ago. A result can change although its partition
+/// does not: a replica may have come into the consumer's rack, for example.
+const READ_ALL_MS: u64 = 500;
 
 /// The fields of a partition's fetch result that decide whether the response must contain the partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +36,18 @@ pub struct Answered {
     pub has_records: bool,
     /// True if the result has a diverging epoch or a preferred read replica.
     pub redirects_fetcher: bool,
+    /// The offset from which the partition's shard watches it, if it has reported no change since the read.
+    pub watched_from: Option<i64>,
+}
+
+/// Whether a partition of a session must be read.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Progress {
+    Due,
+    /// The partition has this index in the session's last fetch.
+    InFetch(u32),
+    /// The partition has no records from this offset on, and its shard will report the next change.
+    WatchedFrom(i64),
 }
 
 #[derive(Debug)]
@@ -33,6 +55,25 @@ struct Cached {
     item: PartitionFetch,
     high_watermark: i64,
     log_start_offset: i64,
+    /// Partitions are read in the order of their positions. Those that returned records move to the end, so that each gets
+    /// its turn.
+    position: u64,
+    progress: Progress,
+}
+
+impl Cached {
+    fn is_idle(&self) -> bool {
+        self.progress == Progress::WatchedFrom(self.item.fetch_offset)
+    }
+}
+
+/// What the sessions leave for the shard to clean up.
+#[derive(Debug, Default)]
+pub struct Leftovers {
+    /// Fetches that may still wait, although their session has ended or has a newer fetch.
+    pub fetches: Vec<WorkId>,
+    /// Sessions that have ended, and for which shards may watch partitions.
+    pub watched_sessions: Vec<i32>,
 }
 
 #[derive(Debug)]
@@ -44,52 +85,68 @@ struct Session {
     owner: Option<Arc<str>>,
     created_ms: u64,
     used_ms: u64,
-    /// The partitions of the session, in the order in which they are read. Partitions that returned records move to the
-    /// end, so that each gets its turn.
-    partitions: BTreeMap<u64, Cached>,
-    positions: BTreeMap<(TopicKey, i32), u64>,
+    partitions: BTreeMap<(TopicKey, i32), Cached>,
     next_position: u64,
+    /// The conditions of the last fetch that has had its partitions watched.
+    watched_with: Option<FetchConditions>,
+    /// A fetch from this time on reads all partitions.
+    read_all_at_ms: u64,
+    /// The fetch that takes the changes of watched partitions.
+    waiting: Option<WorkId>,
 }
 
 impl Session {
-    fn insert(&mut self, cached: Cached) {
-        let key = (cached.item.topic.clone(), cached.item.partition);
-        self.positions.insert(key, self.next_position);
-        self.partitions.insert(self.next_position, cached);
+    fn insert(&mut self, item: PartitionFetch, high_watermark: i64, log_start_offset: i64) {
+        let item = detached(item);
+        let position = self.next_position;
         self.next_position += 1;
-    }
-
-    fn remove(&mut self, topic: &TopicKey, partition: i32) -> Option<Cached> {
-        let position = self.positions.remove(&(topic.clone(), partition))?;
-        self.partitions.remove(&position)
-    }
-
-    fn cached(&mut self, topic: &TopicKey, partition: i32) -> Option<&mut Cached> {
-        let position = self.positions.get(&(topic.clone(), partition))?;
-        self.partitions.get_mut(position)
-    }
-
-    /// Moves a partition to the end, so that the other partitions of the session are read before it.
-    fn move_to_end(&mut self, topic: &TopicKey, partition: i32) {
-        if let Some(cached) = self.remove(topic, partition) {
-            self.insert(cached);
-        }
+        let cached = Cached { item, high_watermark, log_start_offset, position, progress: Progress::Due };
+        self.partitions.insert(key_of(&cached.item), cached);
     }
 
     fn update(&mut self, wanted: Vec<PartitionFetch>, forgotten: &[(TopicKey, i32)]) {
         let forgotten = if is_planted(Planted::ForgottenPartitionFetched) { &[] } else { forgotten };
-        for (topic, partition) in forgotten {
-            self.remove(topic, *partition);
+        for key in forgotten {
+            self.partitions.remove(key);
         }
         for item in wanted {
-            match self.cached(&item.topic, item.partition) {
-                Some(cached) => cached.item = PartitionFetch { topic: cached.item.topic.clone(), ..item },
-                None => {
-                    self.insert(Cached { item: detached(item), high_watermark: -1, log_start_offset: -1 })
-                }
+            let Some(cached) = self.partitions.get_mut(&key_of(&item)) else {
+                self.insert(item, -1, -1);
+                continue;
+            };
+            // The watch reads with the limit and the epochs of the last read, so only the offset may move on.
+            cached.item.fetch_offset = item.fetch_offset;
+            if cached.item != item {
+                cached.item = PartitionFetch { topic: cached.item.topic.clone(), ..item };
+                cached.progress = Progress::Due;
             }
         }
     }
+
+    /// Returns the partitions that a new fetch must read, in that order.
+    fn begin_fetch(&mut self, now_ms: u64, watch: Option<&FetchConditions>) -> Vec<PartitionFetch> {
+        let reads_all =
+            watch.is_none() || self.watched_with.as_ref() != watch || now_ms >= self.read_all_at_ms;
+        if reads_all {
+            self.read_all_at_ms = now_ms + READ_ALL_MS;
+            if let Some(conditions) = watch {
+                self.watched_with = Some(conditions.clone());
+            }
+        }
+        let mut due: Vec<&mut Cached> =
+            self.partitions.values_mut().filter(|cached| reads_all || !cached.is_idle()).collect();
+        due.sort_unstable_by_key(|cached| cached.position);
+        let mut items = Vec::with_capacity(due.len());
+        for cached in due {
+            cached.progress = Progress::InFetch(items.len() as u32);
+            items.push(cached.item.clone());
+        }
+        items
+    }
+}
+
+fn key_of(item: &PartitionFetch) -> (TopicKey, i32) {
+    (item.topic.clone(), item.partition)
 }
 
 /// Copies the topic name out of the request frame. Otherwise the name, which is a slice of the frame, would keep the
@@ -117,12 +174,14 @@ pub enum FetchKind {
 
 /// The session fields of a fetch request.
 #[derive(Clone, Copy, Debug)]
-pub struct SessionRequest {
+pub struct SessionRequest<'a> {
     pub session: i32,
     pub epoch: i32,
     pub uses_topic_ids: bool,
     /// True if the fetch comes from a follower.
     pub privileged: bool,
+    /// The conditions of the fetch, if it has its partitions watched and can therefore leave out the idle ones.
+    pub watch: Option<&'a FetchConditions>,
 }
 
 /// All sessions of a shard.
@@ -133,11 +192,18 @@ pub struct FetchSessions {
     /// The number of partitions in all sessions.
     partitions: usize,
     pub evictions: u64,
+    leftovers: Leftovers,
 }
 
 impl FetchSessions {
     pub fn new(slots: usize) -> FetchSessions {
-        FetchSessions { slots, sessions: BTreeMap::new(), partitions: 0, evictions: 0 }
+        FetchSessions {
+            slots,
+            sessions: BTreeMap::new(),
+            partitions: 0,
+            evictions: 0,
+            leftovers: Leftovers::default(),
+        }
     }
 
     /// The maximum number of sessions.
@@ -168,15 +234,15 @@ impl FetchSessions {
         self.partitions
     }
 
-    /// Updates the session and returns its partitions in the order in which they should be read.
+    /// Updates the session and returns the partitions to read, in that order.
     pub fn begin(
         &mut self,
         now: Time,
-        request: SessionRequest,
+        request: SessionRequest<'_>,
         wanted: Vec<PartitionFetch>,
         forgotten: &[(TopicKey, i32)],
     ) -> Result<(FetchKind, Vec<PartitionFetch>), ErrorCode> {
-        let SessionRequest { session: id, epoch, uses_topic_ids, privileged } = request;
+        let SessionRequest { session: id, epoch, uses_topic_ids, privileged, watch } = request;
         if epoch <= 0 {
             if id != 0 {
                 self.remove(id);
@@ -200,31 +266,63 @@ impl FetchSessions {
         }
         session.epoch = if epoch == i32::MAX { 1 } else { epoch + 1 };
         session.used_ms = now.monotonic_ms();
-        let items = session.partitions.values().map(|cached| cached.item.clone()).collect();
-        Ok((FetchKind::Incremental { session: id }, items))
+        self.leftovers.fetches.extend(session.waiting.take());
+        Ok((FetchKind::Incremental { session: id }, session.begin_fetch(now.monotonic_ms(), watch)))
     }
 
-    /// For each partition that `begin` has just returned: a result that need not be in the response. Empty unless the
-    /// fetch is incremental.
-    pub fn reported(&self, kind: FetchKind) -> Vec<Answered> {
-        let FetchKind::Incremental { session } = kind else { return Vec::new() };
-        let unchanged = |cached: &Cached| Answered {
-            error: ErrorCode::None,
-            high_watermark: cached.high_watermark,
-            log_start_offset: cached.log_start_offset,
-            has_records: false,
-            redirects_fetcher: false,
-        };
-        self.sessions
-            .get(&session)
-            .map_or(Vec::new(), |session| session.partitions.values().map(unchanged).collect())
+    pub fn take_leftovers(&mut self) -> Leftovers {
+        std::mem::take(&mut self.leftovers)
+    }
+
+    pub fn waiting(&self, session: i32) -> Option<WorkId> {
+        self.sessions.get(&session)?.waiting
+    }
+
+    pub fn set_waiting(&mut self, session: i32, waiting: Option<WorkId>) {
+        if let Some(session) = self.sessions.get_mut(&session) {
+            session.waiting = waiting;
+        }
+    }
+
+    fn cached(&self, session: i32, item: &PartitionFetch) -> Option<&Cached> {
+        self.sessions.get(&session)?.partitions.get(&key_of(item))
+    }
+
+    /// What the client has last asked of the partition that `item` names.
+    pub fn item(&self, session: i32, item: &PartitionFetch) -> Option<&PartitionFetch> {
+        Some(&self.cached(session, item)?.item)
+    }
+
+    pub fn progress(&self, session: i32, item: &PartitionFetch) -> Option<Progress> {
+        Some(self.cached(session, item)?.progress)
+    }
+
+    pub fn set_progress(&mut self, session: i32, item: &PartitionFetch, progress: Progress) {
+        if let Some(session) = self.sessions.get_mut(&session)
+            && let Some(cached) = session.partitions.get_mut(&key_of(item))
+        {
+            cached.progress = progress;
+        }
+    }
+
+    pub fn idle_items(&self, session: i32) -> Vec<PartitionFetch> {
+        let partitions =
+            self.sessions.get(&session).into_iter().flat_map(|session| session.partitions.values());
+        partitions.filter(|cached| cached.is_idle()).map(|cached| cached.item.clone()).collect()
+    }
+
+    /// Makes the next fetch of each session read all its partitions.
+    pub fn read_all_next(&mut self) {
+        for session in self.sessions.values_mut() {
+            session.read_all_at_ms = 0;
+        }
     }
 
     /// Whether an incremental response must include this partition. Also stores its high watermark and log start
     /// offset, to compare with at the next fetch. `item` must be one of those returned by `begin`.
     pub fn must_answer(&mut self, session: i32, item: &PartitionFetch, answered: Answered) -> bool {
         let Some(session) = self.sessions.get_mut(&session) else { return true };
-        let Some(cached) = session.cached(&item.topic, item.partition) else { return true };
+        let Some(cached) = session.partitions.get_mut(&key_of(item)) else { return true };
         let changed = answered.has_records
             || answered.redirects_fetcher
             || answered.error != ErrorCode::None
@@ -235,8 +333,12 @@ impl FetchSessions {
         let failed = answered.error != ErrorCode::None;
         cached.high_watermark = if failed { -1 } else { answered.high_watermark };
         cached.log_start_offset = answered.log_start_offset;
+        if let Some(offset) = answered.watched_from {
+            cached.progress = Progress::WatchedFrom(offset);
+        }
         if answered.has_records {
-            session.move_to_end(&item.topic, item.partition);
+            cached.position = session.next_position;
+            session.next_position += 1;
         }
         changed
     }
@@ -269,18 +371,15 @@ impl FetchSessions {
             created_ms: now.monotonic_ms(),
             used_ms: now.monotonic_ms(),
             partitions: BTreeMap::new(),
-            positions: BTreeMap::new(),
             next_position: 0,
+            watched_with: None,
+            read_all_at_ms: 0,
+            waiting: None,
         };
         for (item, answered) in answered {
             let failed = answered.error != ErrorCode::None;
             let high_watermark = if failed { -1 } else { answered.high_watermark };
-            session.remove(&item.topic, item.partition);
-            session.insert(Cached {
-                item: detached(item),
-                high_watermark,
-                log_start_offset: answered.log_start_offset,
-            });
+            session.insert(item, high_watermark, answered.log_start_offset);
         }
         self.partitions += session.partitions.len();
         self.sessions.insert(id, session);
@@ -288,8 +387,11 @@ impl FetchSessions {
     }
 
     fn remove(&mut self, id: i32) {
-        if let Some(session) = self.sessions.remove(&id) {
-            self.partitions -= session.partitions.len();
+        let Some(session) = self.sessions.remove(&id) else { return };
+        self.partitions -= session.partitions.len();
+        self.leftovers.fetches.extend(session.waiting);
+        if session.watched_with.is_some() {
+            self.leftovers.watched_sessions.push(id);
         }
     }
 
@@ -336,8 +438,8 @@ mod tests {
 
     use super::*;
 
-    const FULL: SessionRequest =
-        SessionRequest { session: 0, epoch: 0, uses_topic_ids: true, privileged: false };
+    const FULL: SessionRequest<'_> =
+        SessionRequest { session: 0, epoch: 0, uses_topic_ids: true, privileged: false, watch: None };
 
     fn item(partition: i32, fetch_offset: i64) -> PartitionFetch {
         PartitionFetch {
@@ -358,6 +460,7 @@ mod tests {
             log_start_offset: 0,
             has_records: false,
             redirects_fetcher: false,
+            watched_from: None,
         }
     }
 

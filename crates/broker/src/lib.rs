@@ -23,6 +23,7 @@ mod purgatory;
 mod remote;
 mod replica_sessions;
 mod routing;
+mod session_watch;
 pub mod shard;
 mod shares;
 mod transactions;

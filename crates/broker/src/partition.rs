@@ -1,6 +1,6 @@
 //! A replica on this shard: its log, its replication state, and the requests that wait for it.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use actor::event::DirectoryIndex;
@@ -16,6 +16,7 @@ use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition};
 use crate::cluster::{PartitionState, is_internal};
 use crate::log::ReplicaLog;
 use crate::replica_sessions::SessionKey;
+use crate::session_watch::PartitionWatch;
 use crate::shard::{FutureLog, is_listed};
 use crate::watch::Watcher;
 
@@ -94,6 +95,8 @@ pub(crate) struct Partition {
     pub deletions: Vec<Waiter>,
     /// Waiting fetches of consumers.
     pub waiting_fetches: BTreeSet<Watcher>,
+    /// Fetch sessions of consumers that have read this partition.
+    pub session_watches: BTreeMap<SessionKey, PartitionWatch>,
     /// Waiting fetches of followers.
     pub waiting_replica_fetches: BTreeSet<Watcher>,
     /// The state of the log when waiting fetches of followers were last woken.
@@ -147,6 +150,7 @@ impl Partition {
             concerns_consumers: false,
             deletions: Vec::new(),
             waiting_fetches: BTreeSet::new(),
+            session_watches: BTreeMap::new(),
             waiting_replica_fetches: BTreeSet::new(),
             replicas_woken_for: None,
             sessions: Vec::new(),

@@ -336,8 +336,11 @@ impl Partition {
         let read = read.map_err(|error| error.error_code())?;
         outcome.records = read.records;
         outcome.size = read.size;
-        outcome.has_more = outcome.size > 0
-            && (lowered < limit || read.is_shortened || self.log.is_in_older_segment(offset));
+        outcome.has_more = match outcome.size {
+            // The first batch does not fit into what other partitions have left of the response.
+            0 => !budget.is_unused,
+            _ => lowered < limit || read.is_shortened || self.log.is_in_older_segment(offset),
+        };
         if conditions.read_committed && !conditions.is_from_replica() && outcome.size > 0 {
             outcome.aborted = self.log.aborted_transactions(read.from, read.span, upper_bound)?;
         }

@@ -1,7 +1,7 @@
 //! The state of follower fetch sessions (KIP-227) on the shards that own the partitions. A follower's session may
 //! contain thousands of partitions across several shards. Each shard remembers what it last reported to the follower,
-//! and reads only the partitions that may have changed since, so idle partitions cost nothing. Consumer sessions are
-//! small and are kept entirely on one shard; see `fetch_session`.
+//! and reads only the partitions that may have changed since, so idle partitions cost nothing. For the sessions
+//! of consumers, see `fetch_session`.
 //!
 //! Invariant: `ready` contains every partition that has something to report. It also contains the partitions of the
 //! last response. If the follower's next fetch does not mention such a partition, its fetch offset is unchanged, and
@@ -21,7 +21,7 @@ use crate::partition_read::ReadBudget;
 use crate::partitions::Slot;
 use crate::shard::{Shard, Turn};
 
-/// Identifies a follower's fetch session: the shard that holds the follower's connection, and the session id.
+/// Identifies a fetch session: the shard that holds the client's connection, and the session id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SessionKey {
     pub shard: ShardId,

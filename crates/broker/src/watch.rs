@@ -1,6 +1,6 @@
 //! Tracks which waiting fetches are watching this shard's partitions. The fetch itself may be waiting on another shard.
 //! The watch of another shard's fetch fires only once, and that fetch registers a new one when it reads again. A fetch
-//! of this shard keeps its watch until it ends.
+//! of this shard keeps its watch until it ends. A consumer's incremental fetch uses `session_watch` instead.
 
 use actor::event::ShardId;
 use actor::message::{Message, WorkId};
@@ -55,6 +55,7 @@ impl Shard {
         let mut watchers: Vec<Watcher> = Vec::new();
         if std::mem::take(&mut partition.concerns_consumers) {
             watchers.extend(&partition.waiting_fetches);
+            self.requests.session_watches.fire(id, &mut partition.session_watches);
         }
         // A follower reads to the end of the log, so a new high watermark alone does not wake it.
         let state = ReplicaFetchState {

@@ -114,6 +114,8 @@ pub enum Planted {
     CommitNotAppended,
     /// A waiting fetch is not woken when a partition of another shard changes.
     WakeLost,
+    /// A consumer's session ignores a change of a partition that arrives between two fetches.
+    ChangeBetweenFetchesLost,
     /// With `flush.messages=1`, consumers get records before they are flushed.
     ReadBeforeFlush,
     /// A deleted topic's directory is not renamed, so a new topic with the same name reuses it.

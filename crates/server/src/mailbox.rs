@@ -40,7 +40,7 @@ impl<T> Sender<T> {
         self.wake();
     }
 
-    /// The receiver may not see the message until `wake` is called.
+    /// A receiver that sleeps sees the message when it wakes up for any reason.
     pub fn queue(&self, message: T) {
         // If the receiver is gone, the process is shutting down.
         let _ = self.channel.send(message);
@@ -70,9 +70,10 @@ impl<T> Receiver<T> {
         self.wakeup.state.compare_exchange(AWAKE, SLEEPING, Ordering::SeqCst, Ordering::SeqCst).is_ok()
     }
 
-    /// Must be called after `epoll_wait`. If it returns true, the caller must take all messages, or call `keep_awake`.
-    pub fn on_awake(&self) -> bool {
-        self.wakeup.state.swap(AWAKE, Ordering::SeqCst) == NOTIFIED
+    /// Must be called after `epoll_wait`. The caller must then take all messages, or call `keep_awake`.
+    pub fn on_awake(&self) {
+        // A swap also reads, so the messages of a sender that has just set `NOTIFIED` are visible afterwards.
+        self.wakeup.state.swap(AWAKE, Ordering::SeqCst);
     }
 
     pub fn keep_awake(&self) {
@@ -104,12 +105,12 @@ mod tests {
         sender.send(0);
         assert!(rustix::io::read(&receiver.wakeup.fd, &mut count).is_err());
         assert!(!receiver.prepare_to_sleep());
-        assert!(receiver.on_awake());
+        receiver.on_awake();
         assert!(receiver.prepare_to_sleep());
         (1..=1000).for_each(|number| sender.send(number));
         assert_eq!(rustix::io::read(&receiver.wakeup.fd, &mut count), Ok(8));
         assert_eq!(u64::from_ne_bytes(count), 1);
-        assert!(receiver.on_awake());
+        receiver.on_awake();
         assert!(std::iter::from_fn(|| receiver.take()).eq(0..=1000));
     }
 
@@ -129,8 +130,8 @@ mod tests {
                         epoll::wait(&epoll, rustix::buffer::spare_capacity(&mut events), Some(&timeout));
                     assert_ne!(woken, Ok(0), "asleep after message {last}");
                 }
-                let is_notified = receiver.on_awake();
-                while is_notified && let Some(number) = receiver.take() {
+                receiver.on_awake();
+                while let Some(number) = receiver.take() {
                     last = number;
                     sender.send(number + 1);
                 }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::event::ShardId;
-use actor::fetch_part::{FetchConditions, FetchPart, PartitionFetch, PartitionFetchResult, TopicKey};
+use actor::fetch_part::{FetchConditions, FetchPart, PartitionFetch, PartitionFetchResult, TopicKey, Watch};
 use actor::message::{Message, Part, PartReply, WorkId};
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, NodeEndpoint};
@@ -15,34 +15,39 @@ use protocol::{ErrorCode, Records, Response};
 use types::TopicIdPartition;
 
 use crate::fetch_session::{Answered, FetchKind, SessionRequest};
-use crate::handlers::replica_fetch;
+use crate::handlers::{replica_fetch, session_fetch};
 use crate::partition_read::{ReadBudget, ServedElsewhere};
 use crate::purgatory::NEVER;
+use crate::replica_sessions::SessionKey;
 use crate::shard::{Answer, Origin, Shard, Turn};
 use crate::watch::Watcher;
 
 /// A partition and the shard that owns it, or the reason why this node cannot read it.
-type Location = Result<(TopicIdPartition, ShardId), ErrorCode>;
+pub(super) type Location = Result<(TopicIdPartition, ShardId), ErrorCode>;
 
 /// A fetch that has no response yet.
 pub(crate) struct FetchWait {
-    call: Call,
+    pub(super) call: Call,
     kind: FetchKind,
-    conditions: FetchConditions,
+    pub(super) conditions: FetchConditions,
     min_bytes: u64,
-    items: Vec<PartitionFetch>,
+    pub(super) items: Vec<PartitionFetch>,
     /// For each entry of `items`: the partition and the shard that owns it.
-    locations: Vec<Location>,
+    pub(super) locations: Vec<Location>,
     /// For each entry of `items`: the result of the most recent read.
-    outcomes: Vec<PartitionFetchResult>,
-    /// For each entry of `items` in an incremental fetch: what the session has last told the client.
-    reported: Vec<Answered>,
-    /// Other shards that own some of the requested partitions.
+    pub(super) outcomes: Vec<PartitionFetchResult>,
+    /// The session for which the shards watch the partitions. `items` then lacks the idle ones. Otherwise they watch
+    /// for this fetch only.
+    pub(super) watched_session: Option<i32>,
+    /// For each entry of `items`, with a `watched_session`: where the most recent read has ended. `None` while a read is
+    /// under way, and if the next fetch must read the partition again.
+    pub(super) watched_from: Vec<Option<i64>>,
+    /// The other shards that the fetch has asked at its beginning.
     elsewhere: Vec<ShardId>,
     /// The number of replies that this fetch still expects from other shards.
-    missing: usize,
+    pub(super) missing: usize,
     /// True if the fetch must stop waiting and respond, even with fewer than `min_bytes`.
-    expired: bool,
+    pub(super) expired: bool,
 }
 
 pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: FetchRequest) -> Answer {
@@ -62,21 +67,29 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Fe
     if let Some(answer) = replica_fetch::handle(shard, turn, call, &request, conditions.clone()) {
         return answer;
     }
-    let (kind, items) = match begin_session(shard, turn, &call, &request) {
+    let min_bytes = request.min_bytes.min(max_bytes).max(0) as u64;
+    // A fetch that does not wait must see every acknowledged record, and the report of a change may be under way.
+    let watches = !conditions.is_from_replica() && request.max_wait_ms > 0 && min_bytes > 0;
+    let (kind, items) = match begin_session(shard, turn, &call, &request, watches.then_some(&conditions)) {
         Ok(begun) => begun,
         Err(error) => return refuse(error),
+    };
+    let watched_session = match kind {
+        FetchKind::Incremental { session } if watches => Some(session),
+        _ => None,
     };
     let locations: Vec<Location> = items.iter().map(|item| locate(shard, &call, &conditions, item)).collect();
     let wait = FetchWait {
         call,
         kind,
-        min_bytes: request.min_bytes.min(max_bytes).max(0) as u64,
+        min_bytes,
         outcomes: items
             .iter()
             .zip(&locations)
             .map(|(item, location)| first_outcome(shard, item, location))
             .collect(),
-        reported: shard.requests.sessions.reported(kind),
+        watched_session,
+        watched_from: watched_session.map_or(Vec::new(), |_| vec![None; items.len()]),
         elsewhere: other_owners(shard.id, &locations),
         items,
         locations,
@@ -95,9 +108,10 @@ pub(crate) fn replica_id(call: &Call, request: &FetchRequest) -> i32 {
 /// Applies the request to its session, and returns the partitions to read.
 fn begin_session(
     shard: &mut Shard,
-    turn: &Turn,
+    turn: &mut Turn,
     call: &Call,
     request: &FetchRequest,
+    watch: Option<&FetchConditions>,
 ) -> Result<(FetchKind, Vec<PartitionFetch>), ErrorCode> {
     // A session names topics, so only the principal that has created it may use it. Sessions have no id 0.
     let is_foreign = principal(shard, call)
@@ -108,8 +122,12 @@ fn begin_session(
         uses_topic_ids: call.api_version >= 13,
         privileged: replica_id(call, request) >= 0
             && shard.is_authorized(call, Operation::ClusterAction, Resource::Cluster),
+        watch,
     };
-    shard.requests.sessions.begin(turn.now, session, items_of(request).collect(), &forgotten(request))
+    let begun =
+        shard.requests.sessions.begin(turn.now, session, items_of(request).collect(), &forgotten(request));
+    session_fetch::clean_up(shard, turn);
+    begun
 }
 
 /// The client's principal, if the node has an authorizer.
@@ -118,8 +136,13 @@ fn principal<'a>(shard: &'a Shard, call: &Call) -> Option<&'a Arc<str>> {
 }
 
 /// Returns a response with no partitions to a consumer that is over its quota. An existing fetch session stays valid.
-pub(crate) fn answer_empty(shard: &mut Shard, turn: &Turn, call: &Call, request: &FetchRequest) -> Answer {
-    let session_id = match begin_session(shard, turn, call, request) {
+pub(crate) fn answer_empty(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    call: &Call,
+    request: &FetchRequest,
+) -> Answer {
+    let session_id = match begin_session(shard, turn, call, request, None) {
         Ok((FetchKind::Incremental { session }, _)) => session,
         Ok(_) => 0,
         Err(error) => return refuse(error),
@@ -155,7 +178,12 @@ fn forgotten(request: &FetchRequest) -> Vec<(TopicKey, i32)> {
 }
 
 /// Finds the shard that owns the partition, if the client may read it.
-fn locate(shard: &Shard, call: &Call, conditions: &FetchConditions, item: &PartitionFetch) -> Location {
+pub(super) fn locate(
+    shard: &Shard,
+    call: &Call,
+    conditions: &FetchConditions,
+    item: &PartitionFetch,
+) -> Location {
     let id = TopicIdPartition { topic_id: item.topic.id, partition: item.partition };
     // This shard's own partitions are cheaper to find than those of the metadata image.
     let location = match shard.partitions.slot(&id) {
@@ -165,7 +193,7 @@ fn locate(shard: &Shard, call: &Call, conditions: &FetchConditions, item: &Parti
     authorize(shard, call, conditions, item, &location).and(location)
 }
 
-fn authorize(
+pub(super) fn authorize(
     shard: &Shard,
     call: &Call,
     conditions: &FetchConditions,
@@ -184,18 +212,21 @@ fn authorize(
 /// Authorizes the waiting fetches again after the ACLs have changed. A fetch that has lost a permission is answered at
 /// once, and drops what it has read of those partitions.
 pub(crate) fn authorize_waiting(shard: &mut Shard, turn: &mut Turn) {
+    shard.requests.sessions.read_all_next();
     for id in shard.requests.fetches.find(|_| true) {
         let Some((deadline, mut wait)) = shard.requests.fetches.take_with_deadline(id) else { continue };
-        for ((item, location), outcome) in wait.items.iter().zip(&mut wait.locations).zip(&mut wait.outcomes)
-        {
+        for index in 0..wait.items.len() {
+            let location = wait.locations[index];
             if location.is_ok()
-                && let Err(error) = authorize(shard, &wait.call, &wait.conditions, item, location)
+                && let Err(error) =
+                    authorize(shard, &wait.call, &wait.conditions, &wait.items[index], &location)
             {
-                (*location, *outcome) = (Err(error), PartitionFetchResult::failed(error));
+                wait.store(index, PartitionFetchResult::failed(error));
+                wait.locations[index] = Err(error);
             }
         }
-        shard.requests.fetches.insert(id, deadline, wait);
-        complete_if_satisfied(shard, turn, id);
+        session_fetch::join_unauthorized(shard, &mut wait);
+        complete_or_wait(shard, turn, id, deadline, wait);
     }
 }
 
@@ -220,21 +251,23 @@ fn other_owners(own: ShardId, locations: &[Location]) -> Vec<ShardId> {
 }
 
 fn start(shard: &mut Shard, turn: &mut Turn, mut wait: FetchWait, max_wait_ms: i32) -> Answer {
-    wait.read_here(shard, turn);
+    wait.read_here(shard, turn, 0..wait.items.len());
     let part_conditions = wait.conditions.clone();
     wait.conditions.is_first_read = false;
-    if wait.elsewhere.is_empty() && (max_wait_ms <= 0 || wait.is_satisfied()) {
+    let waits = max_wait_ms > 0 && shard.requests.fetches.len() < shard.node.limits.purgatory_rows;
+    wait.expired = !waits;
+    if wait.elsewhere.is_empty() && wait.is_complete() {
         return Answer::Response(wait.finish(shard, turn, &mut ServedElsewhere::new()));
     }
     let id = shard.new_work();
-    let waits = max_wait_ms > 0 && shard.requests.fetches.len() < shard.node.limits.purgatory_rows;
-    wait.expired = !waits;
     wait.missing = wait.elsewhere.len();
     for &owner in &wait.elsewhere {
         let part = FetchPart { conditions: part_conditions.clone(), ..wait.part_for(owner, waits) };
         shard.send_part(turn, owner, id, Part::Fetch(part));
     }
-    if waits {
+    if let Some(session) = wait.watched_session {
+        shard.requests.sessions.set_waiting(session, Some(id));
+    } else if waits {
         let is_replica = wait.conditions.is_from_replica();
         shard.watch(Watcher { shard: shard.id, id }, &wait.partitions_of(shard.id), is_replica);
     }
@@ -248,17 +281,28 @@ fn start(shard: &mut Shard, turn: &mut Turn, mut wait: FetchWait, max_wait_ms: i
 
 /// Reads this shard's partitions for a fetch that another shard is handling.
 pub(crate) fn run_part(shard: &mut Shard, turn: &mut Turn, origin: Origin, part: FetchPart) {
+    let (from, work) = match origin {
+        Origin::Gather(work) => (shard.id, work),
+        Origin::There(from, work) => (from, work),
+    };
     let mut outcomes = Vec::with_capacity(part.items.len());
     let mut budget = ReadBudget::new(part.conditions.max_bytes);
     let mut partitions = Vec::new();
+    if let Watch::Session(session) = part.watch {
+        shard.requests.session_watches.set_conditions(SessionKey { shard: from, session }, &part.conditions);
+    }
     for (index, id, item) in part.items {
         let outcome = shard.read_partition(turn, &id, &item, &part.conditions, &mut budget);
+        match part.watch {
+            Watch::Nothing => {}
+            Watch::Fetch => partitions.push(id),
+            Watch::Session(session) => {
+                shard.watch_for_session(SessionKey { shard: from, session }, &id, &item, &outcome);
+            }
+        }
         outcomes.push((index, outcome));
-        partitions.push(id);
     }
-    if let (true, Origin::There(from, id)) = (part.watch, origin) {
-        shard.watch(Watcher { shard: from, id }, &partitions, part.conditions.is_from_replica());
-    }
+    shard.watch(Watcher { shard: from, id: work }, &partitions, part.conditions.is_from_replica());
     shard.reply_part(turn, origin, PartReply::Fetch(outcomes));
 }
 
@@ -269,17 +313,12 @@ pub(crate) fn on_reply(
     id: WorkId,
     outcomes: Vec<(u32, PartitionFetchResult)>,
 ) {
-    let Some(wait) = shard.requests.fetches.get_mut(id) else { return };
+    let Some((deadline, mut wait)) = shard.requests.fetches.take_with_deadline(id) else { return };
     for (index, outcome) in outcomes {
-        // The client may have lost its permission for the partition while the other shard was reading.
-        if let Some(last) = wait.outcomes.get_mut(index as usize)
-            && wait.locations.get(index as usize).is_some_and(Result::is_ok)
-        {
-            *last = outcome;
-        }
+        wait.store(index as usize, outcome);
     }
     wait.missing = wait.missing.saturating_sub(1);
-    complete_if_satisfied(shard, turn, id);
+    complete_or_wait(shard, turn, id, deadline, wait);
 }
 
 /// Called when partitions on this shard have changed while a fetch is waiting for them. `changed` is sorted.
@@ -287,11 +326,18 @@ pub(crate) fn on_wake_here(shard: &mut Shard, turn: &mut Turn, id: WorkId, chang
     let Some((deadline, mut wait)) = shard.requests.fetches.take_with_deadline(id) else { return };
     // A follower is not woken for a new high watermark, so any of its results may be out of date.
     let is_replica = wait.conditions.is_from_replica();
-    wait.read_here_if(shard, turn, |id, item, last| {
-        is_replica || item.fetch_offset < last.high_watermark || changed.binary_search(id).is_ok()
-    });
-    shard.requests.fetches.insert(id, deadline, wait);
-    complete_if_satisfied(shard, turn, id);
+    let mut due = Vec::new();
+    for (index, ((item, location), last)) in
+        wait.items.iter().zip(&wait.locations).zip(&wait.outcomes).enumerate()
+    {
+        // Partitions with records are read again, so that they count against the limit of the response.
+        let has_changed = location.is_ok_and(|(id, _)| changed.binary_search(&id).is_ok());
+        if is_replica || item.fetch_offset < last.high_watermark || has_changed {
+            due.push(index);
+        }
+    }
+    wait.read_here(shard, turn, due);
+    complete_or_wait(shard, turn, id, deadline, wait);
 }
 
 /// Called when a partition on another shard has changed while a fetch is waiting for it. Asks that shard to read its
@@ -308,95 +354,147 @@ pub(crate) fn on_expired(shard: &mut Shard, turn: &mut Turn, id: WorkId, mut wai
     if wait.conditions.is_from_replica() {
         // A follower's fetch is not woken when a high watermark advances, so read the partitions once more to report
         // the current high watermarks.
-        wait.read_here(shard, turn);
+        wait.read_here(shard, turn, 0..wait.items.len());
         wait.missing += wait.elsewhere.len();
         for &owner in &wait.elsewhere {
             shard.send_part(turn, owner, id, Part::Fetch(wait.part_for(owner, false)));
         }
     }
-    shard.requests.fetches.insert(id, NEVER, wait);
-    complete_if_satisfied(shard, turn, id);
+    complete_or_wait(shard, turn, id, NEVER, wait);
 }
 
 /// Drops a waiting fetch because its connection is closed. Otherwise the fetch would be kept until its deadline.
 pub(crate) fn abandon(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
     if let Some(wait) = shard.requests.fetches.take(id) {
-        forget(shard, turn, id, &wait.elsewhere, ServedElsewhere::new());
+        forget(shard, turn, id, wait.watched_session, &wait.elsewhere, ServedElsewhere::new());
     }
 }
 
-fn forget(shard: &mut Shard, turn: &mut Turn, id: WorkId, owners: &[ShardId], mut served: ServedElsewhere) {
-    shard.unwatch(Watcher { shard: shard.id, id });
-    for owner in owners {
-        turn.send(*owner, Message::CancelFetchWatch { id, served: served.remove(owner).unwrap_or_default() });
-    }
-}
-
-fn complete_if_satisfied(shard: &mut Shard, turn: &mut Turn, id: WorkId) {
-    let Some(wait) = shard.requests.fetches.get(id) else { return };
-    if wait.missing > 0 || !(wait.expired || wait.is_satisfied()) {
+/// Tells the shards that a fetch has ended, and what its response has of their partitions.
+fn forget(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    id: WorkId,
+    watched_session: Option<i32>,
+    asked: &[ShardId],
+    mut served: ServedElsewhere,
+) {
+    if let Some(session) = watched_session {
+        shard.requests.sessions.set_waiting(session, None);
+        for (owner, served) in served {
+            turn.send(owner, Message::SessionServed { session, served });
+        }
         return;
     }
-    if let Some(wait) = shard.requests.fetches.take(id) {
-        let call = wait.call;
-        let owners = wait.elsewhere.clone();
-        let mut served = ServedElsewhere::new();
-        let response = wait.finish(shard, turn, &mut served);
-        forget(shard, turn, id, &owners, served);
-        shard.answer(turn, call, Answer::Response(response));
+    shard.unwatch(Watcher { shard: shard.id, id });
+    for owner in asked {
+        served.entry(*owner).or_default();
     }
+    for (owner, served) in served {
+        turn.send(owner, Message::CancelFetchWatch { id, served });
+    }
+}
+
+/// Responds, or puts the fetch back among the waiting ones.
+pub(super) fn complete_or_wait(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    id: WorkId,
+    deadline: u64,
+    mut wait: FetchWait,
+) {
+    if wait.missing > 0 || !wait.is_complete() {
+        return shard.requests.fetches.insert(id, deadline, wait);
+    }
+    let call = wait.call;
+    let watched_session = wait.watched_session;
+    let asked = std::mem::take(&mut wait.elsewhere);
+    let mut served = ServedElsewhere::new();
+    let response = wait.finish(shard, turn, &mut served);
+    forget(shard, turn, id, watched_session, &asked, served);
+    shard.answer(turn, call, Answer::Response(response));
 }
 
 impl FetchWait {
-    fn read_here(&mut self, shard: &mut Shard, turn: &mut Turn) {
-        self.read_here_if(shard, turn, |_, _, _| true);
-    }
-
-    /// `is_due` gets the last result of each partition. It must choose all that have records, so that they are counted
-    /// against the limit of the response.
-    fn read_here_if(
+    /// Reads those of the partitions at `indexes` that this shard owns.
+    pub(super) fn read_here(
         &mut self,
         shard: &mut Shard,
         turn: &mut Turn,
-        is_due: impl Fn(&TopicIdPartition, &PartitionFetch, &PartitionFetchResult) -> bool,
+        indexes: impl IntoIterator<Item = usize>,
     ) {
         let mut budget = ReadBudget::new(self.conditions.max_bytes);
-        for ((item, location), outcome) in self.items.iter().zip(&self.locations).zip(&mut self.outcomes) {
-            if let Ok((id, owner)) = location
-                && *owner == shard.id
-                && is_due(id, item, outcome)
-            {
-                *outcome = shard.read_partition(turn, id, item, &self.conditions, &mut budget);
-            }
+        let key = self.watched_session.map(|session| SessionKey { shard: shard.id, session });
+        if let Some(key) = key {
+            shard.requests.session_watches.set_conditions(key, &self.conditions);
         }
+        for index in indexes {
+            let Ok((id, owner)) = self.locations[index] else { continue };
+            if owner != shard.id {
+                continue;
+            }
+            let item = &self.items[index];
+            let outcome = shard.read_partition(turn, &id, item, &self.conditions, &mut budget);
+            if let Some(key) = key {
+                shard.watch_for_session(key, &id, item, &outcome);
+            }
+            self.store(index, outcome);
+        }
+    }
+
+    pub(super) fn store(&mut self, index: usize, outcome: PartitionFetchResult) {
+        // The client may have lost its permission for the partition while another shard was reading.
+        if self.locations[index].is_err() {
+            return;
+        }
+        if let Some(watched_from) = self.watched_from.get_mut(index) {
+            *watched_from = outcome.end_offset(&self.items[index], &self.conditions);
+        }
+        self.outcomes[index] = outcome;
     }
 
     fn partitions_of(&self, owner: ShardId) -> Vec<TopicIdPartition> {
         self.locations.iter().flatten().filter(|(_, at)| *at == owner).map(|(id, _)| *id).collect()
     }
 
-    fn part_for(&self, owner: ShardId, watch: bool) -> FetchPart {
+    fn part_for(&self, owner: ShardId, waits: bool) -> FetchPart {
+        self.part_of(owner, 0..self.items.len(), waits)
+    }
+
+    /// Asks for those of the partitions at `indexes` that `owner` has.
+    pub(super) fn part_of(
+        &self,
+        owner: ShardId,
+        indexes: impl IntoIterator<Item = usize>,
+        waits: bool,
+    ) -> FetchPart {
         let mut items = Vec::new();
-        for (index, (item, location)) in self.items.iter().zip(&self.locations).enumerate() {
-            if let Ok((id, at)) = location
-                && *at == owner
+        for index in indexes {
+            if let Ok((id, at)) = self.locations[index]
+                && at == owner
             {
-                items.push((index as u32, *id, item.clone()));
+                items.push((index as u32, id, self.items[index].clone()));
             }
         }
+        let watch = match self.watched_session {
+            Some(session) => Watch::Session(session),
+            None if waits => Watch::Fetch,
+            None => Watch::Nothing,
+        };
         FetchPart { items, conditions: self.conditions.clone(), watch }
     }
 
-    /// Whether the response can be sent, because it either has enough bytes or contains information that the client
-    /// needs immediately.
-    fn is_satisfied(&self) -> bool {
+    /// Whether the response can be sent once all shards have replied: the time is up, there are enough bytes, or there is
+    /// something that the client must know at once.
+    pub(super) fn is_complete(&self) -> bool {
         let bytes: u64 = self.outcomes.iter().map(|outcome| outcome.size).sum();
-        self.items.is_empty()
+        self.expired
+            || self.items.is_empty() && self.watched_session.is_none()
             || bytes >= self.min_bytes
             || self.outcomes.iter().any(PartitionFetchResult::is_urgent)
     }
 
-    /// Trims the response to its size limit. This is necessary because each shard may have read up to the full limit.
+    /// Trims the response to its size limit. This is necessary because each shard, and each read after a change, may have taken the full limit.
     /// The client gets the dropped records with its next fetch. The first partition that has records always keeps them,
     /// even if they exceed the limit.
     fn keep_within_limit(&mut self) {
@@ -414,19 +512,18 @@ impl FetchWait {
     }
 
     fn finish(mut self, shard: &mut Shard, turn: &mut Turn, served: &mut ServedElsewhere) -> Response {
-        if !self.elsewhere.is_empty() {
-            self.keep_within_limit();
-        }
+        self.keep_within_limit();
         let session_id = match self.kind {
             FetchKind::Sessionless => 0,
             FetchKind::Incremental { session } => session,
             FetchKind::Full { .. } => {
-                let answered: Vec<_> =
-                    self.items.iter().cloned().zip(self.outcomes.iter().map(answered)).collect();
+                let answered = self.outcomes.iter().map(|outcome| answered(outcome, None));
+                let answered = self.items.iter().cloned().zip(answered);
                 let owner = principal(shard, &self.call).cloned();
                 let sessions = &mut shard.requests.sessions;
-                let session = sessions.create(turn.now, &mut shard.random, self.kind, answered.into_iter());
+                let session = sessions.create(turn.now, &mut shard.random, self.kind, answered);
                 sessions.set_owner(session, owner);
+                session_fetch::clean_up(shard, turn);
                 session
             }
         };
@@ -436,14 +533,12 @@ impl FetchWait {
         let names_leaders = self.call.api_version >= 16;
         let mut leaders = Vec::new();
         let locations = self.locations.into_iter();
-        let mut reported = self.reported.into_iter();
+        // A fetch that has lost its session must not say what is watched, because a newer one may be under way.
+        let mut watched_from = self.watched_session.map_or(Vec::new(), |_| self.watched_from).into_iter();
         for ((item, mut outcome), location) in self.items.into_iter().zip(self.outcomes).zip(locations) {
-            // Most partitions are idle, and this spares them a search in the session.
-            if reported.next() == Some(answered(&outcome)) {
-                continue;
-            }
+            let answered = answered(&outcome, watched_from.next().flatten());
             if let FetchKind::Incremental { session } = self.kind
-                && !shard.requests.sessions.must_answer(session, &item, answered(&outcome))
+                && !shard.requests.sessions.must_answer(session, &item, answered)
             {
                 continue;
             }
@@ -474,13 +569,14 @@ impl FetchWait {
     }
 }
 
-fn answered(outcome: &PartitionFetchResult) -> Answered {
+fn answered(outcome: &PartitionFetchResult, watched_from: Option<i64>) -> Answered {
     Answered {
         error: outcome.error,
         high_watermark: outcome.high_watermark,
         log_start_offset: outcome.log_start_offset,
         has_records: outcome.size > 0,
         redirects_fetcher: outcome.redirects_fetcher(),
+        watched_from,
     }
 }
 

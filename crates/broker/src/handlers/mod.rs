@@ -26,6 +26,7 @@ pub(crate) mod offset_for_leader_epoch;
 pub(crate) mod produce;
 pub(crate) mod replica_fetch;
 pub(crate) mod scram;
+pub(crate) mod session_fetch;
 pub(crate) mod share_fetch;
 pub(crate) mod share_groups;
 pub(crate) mod share_offsets;

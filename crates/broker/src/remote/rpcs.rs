@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use actor::event::Event;
-use actor::fetch_part::{FetchConditions, FetchPart, PartitionFetch, TopicKey};
+use actor::fetch_part::{FetchConditions, FetchPart, PartitionFetch, TopicKey, Watch};
 use actor::message::{
     OffsetLookup, Part, PartReply, PartitionOperation, PartitionOutcome, ProduceItem, ProducePart, WorkId,
 };
@@ -164,7 +164,7 @@ impl Rpc {
                     needs_whole_batches: false,
                     client_rack: None,
                 };
-                Part::Fetch(FetchPart { items: vec![(0, id, item)], conditions, watch: false })
+                Part::Fetch(FetchPart { items: vec![(0, id, item)], conditions, watch: Watch::Nothing })
             }
             Ask::Append(batch) => Part::Produce(ProducePart {
                 acks: -1,

@@ -59,6 +59,13 @@ impl Shard {
                 self.unwatch(Watcher { shard, id });
                 self.count_served(&served);
             }
+            Message::SessionChanged { session, changes } => {
+                handlers::session_fetch::on_changes(self, turn, shard, session, changes);
+            }
+            Message::SessionServed { session, served } => {
+                self.on_session_served(SessionKey { shard, session }, &served);
+            }
+            Message::CancelSessionWatch { session } => self.unwatch_session(SessionKey { shard, session }),
             Message::DirectoryFailed { directory } => {
                 self.take_directory_offline(directory);
             }

@@ -25,6 +25,7 @@ impl Shard {
             }
         }
         self.run_woken_fetches(turn);
+        self.report_session_changes(turn);
         self.wake_replica_sessions(turn);
     }
 

@@ -1,7 +1,9 @@
 //! Produce, Fetch and ListOffsets as encoded frames, with one shard and with three.
 
+mod sessions;
 mod validation;
 
+use actor::config::Limits;
 use actor::event::ConnectionId;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::FetchResponse;
@@ -229,6 +231,18 @@ fn fetch_waits_for_min_bytes() {
 }
 
 #[test]
+fn fetch_does_not_wait_for_min_bytes_if_the_next_batch_does_not_fit() {
+    let mut node = Node::new(1);
+    node.create_topic("t", 2, &[]);
+    let connection = node.connect(0);
+    produce(&mut node, connection, "t", vec![(0, batch(&["a"])), (1, batch(&["b"]))]);
+    let request =
+        FetchRequest { max_bytes: 100, ..fetch_request("t", Uuid::ZERO, &[(0, 0), (1, 0)], 5000, 100) };
+    let response = fetched(node.call(connection, 12, request));
+    assert_eq!(fetched_values(&response), [(0, 0, vec![(0, "a".to_owned())]), (1, 0, vec![])]);
+}
+
+#[test]
 fn waiting_fetch_ends_with_its_connection() {
     for shards in [1, 3] {
         let mut node = Node::new(shards);
@@ -245,6 +259,20 @@ fn waiting_fetch_ends_with_its_connection() {
         let writer = node.connect(0);
         produce(&mut node, writer, "t", vec![(0, batch(&["x"]))]);
         assert!(node.take_reply(second).is_some(), "{shards} shards");
+    }
+}
+
+#[test]
+fn fetch_is_answered_at_once_if_too_many_wait() {
+    for shards in [1, 3] {
+        let mut node = Node::with(shards, &[], Limits { purgatory_rows: 1, ..Limits::default() });
+        node.create_topic("t", 3, &[]);
+        for is_answered in [false, true] {
+            let reader = node.connect(0);
+            node.send(reader, 12, fetch_request("t", Uuid::ZERO, &[(0, 0), (1, 0), (2, 0)], 5000, 1));
+            node.run();
+            assert_eq!(node.take_reply(reader).is_some(), is_answered, "{shards} shards");
+        }
     }
 }
 

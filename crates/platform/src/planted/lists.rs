@@ -68,6 +68,7 @@ impl Planted {
         Planted::HighWatermarkPastEnd,
         Planted::CommitNotAppended,
         Planted::WakeLost,
+        Planted::ChangeBetweenFetchesLost,
         Planted::ReadBeforeFlush,
         Planted::DeletedDirectoryReused,
         Planted::MetadataBeforeFlush,

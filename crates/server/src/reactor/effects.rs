@@ -185,8 +185,7 @@ impl<A: Actor> Reactor<A> {
 
     fn send(&mut self, to: ActorId, message: Message) {
         let Some(sender) = self.mailboxes.of(to) else { return };
-        // A watch that is cancelled late does no harm, and the consumer's next fetch wakes the shard anyway.
-        let is_urgent = !matches!(message, Message::CancelFetchWatch { .. });
+        let is_urgent = message.is_urgent();
         sender.queue(Mail::Event(Event::Message { from: self.id, message }));
         if is_urgent && !self.to_wake.contains(&to) {
             self.to_wake.push(to);

@@ -310,9 +310,8 @@ impl<A: Actor> Reactor<A> {
             }
             let now = self.clock.now();
             self.traffic.idle_us += now.monotonic_us.saturating_sub(before_us);
-            if self.mailbox.on_awake() {
-                self.on_mail(now);
-            }
+            self.mailbox.on_awake();
+            self.on_mail(now);
             for event in &events {
                 self.on_event(now, event.data.u64(), event.flags);
             }

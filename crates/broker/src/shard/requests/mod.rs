@@ -22,6 +22,7 @@ use crate::fetch_session::FetchSessions;
 use crate::handlers::fetch::FetchWait;
 use crate::partitions::Slot;
 use crate::purgatory::Purgatory;
+use crate::session_watch::SessionWatches;
 use crate::watch::Watcher;
 
 /// The connections of a shard and its waiting requests.
@@ -43,6 +44,7 @@ pub(crate) struct Requests {
     pub watches: BTreeMap<Watcher, Vec<Slot>>,
     /// The waiting fetches that must read again in this turn, with their partitions that have changed.
     pub woken_fetches: BTreeMap<WorkId, Vec<TopicIdPartition>>,
+    pub session_watches: SessionWatches,
     /// Topics that are being created automatically.
     pub creating_topics: BTreeSet<Str>,
 }
@@ -64,6 +66,7 @@ impl Requests {
             sessions: FetchSessions::new(slots.div_ceil(usize::from(node.shards.max(1)))),
             watches: BTreeMap::new(),
             woken_fetches: BTreeMap::new(),
+            session_watches: SessionWatches::default(),
             creating_topics: BTreeSet::new(),
         }
     }

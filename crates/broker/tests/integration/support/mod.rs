@@ -42,6 +42,8 @@ pub struct Node {
     pub muted_until: BTreeMap<ConnectionId, u64>,
     /// The number of waiting fetches, according to the shards' most recent metrics.
     pub waiting_fetches: u64,
+    /// The number of messages that would have woken their receiver.
+    pub urgent_messages: usize,
     /// The bytes that consumers got, summed over the partitions in those metrics.
     pub partition_bytes_out: u64,
     pub silences: usize,
@@ -146,6 +148,7 @@ impl Node {
             closed: Vec::new(),
             muted_until: BTreeMap::new(),
             waiting_fetches: 0,
+            urgent_messages: 0,
             partition_bytes_out: 0,
             silences: 0,
             log: Vec::new(),
@@ -412,6 +415,18 @@ impl Node {
         }
     }
 
+    /// Delivers the oldest message from one shard to another, or else ends the receiver's turn.
+    pub fn advance(&mut self, from: u16, to: u16) {
+        let (from, receiver) = (ActorId::Shard(ShardId(from)), ActorId::Shard(ShardId(to)));
+        let position = self.mail.iter().position(|mail| (mail.0, mail.1) == (from, receiver));
+        if let Some((_, _, message)) = position.and_then(|position| self.mail.remove(position)) {
+            return self.step(usize::from(to), Event::Message { from, message });
+        }
+        let mut effects = Vec::new();
+        self.shards[usize::from(to)].end_of_turn(self.now, &mut effects);
+        self.carry_out(usize::from(to), effects);
+    }
+
     /// Holds back the messages that are on their way between the actors until `meanwhile` is done.
     pub fn overtake_messages(&mut self, meanwhile: impl FnOnce(&mut Node)) {
         let held = std::mem::take(&mut self.mail);
@@ -452,7 +467,10 @@ impl Node {
                 }
                 Effect::NoReply { .. } => self.silences += 1,
                 Effect::Close { connection } => self.closed.push(connection),
-                Effect::Send { to, message } => self.mail.push_back((own, to, message)),
+                Effect::Send { to, message } => {
+                    self.urgent_messages += usize::from(message.is_urgent());
+                    self.mail.push_back((own, to, message));
+                }
                 Effect::Flush { .. } | Effect::WriteFile { .. } | Effect::Clean { .. } if self.hold_disk => {
                     self.held.push((shard, effect))
                 }

@@ -1,0 +1,123 @@
+//! The part of a consumer's incremental fetch that concerns the session's idle partitions. The fetch begins without
+//! them, and adds each when its shard reports a change (see `session_watch`).
+//!
+//! Messages between two shards arrive in order. So a change that arrives while the fetch awaits a read of the same
+//! partition is older than that read, and is ignored.
+
+use actor::event::ShardId;
+use actor::fetch_part::{PartitionFetch, PartitionFetchResult, SessionChange};
+use actor::message::{Message, Part};
+use platform::{Planted, is_planted};
+use protocol::ErrorCode;
+
+use super::fetch::{self, FetchWait, Location};
+use crate::fetch_session::Progress;
+use crate::purgatory::NEVER;
+use crate::replica_sessions::SessionKey;
+use crate::shard::{Shard, Turn};
+
+/// Partitions of `owner` have changed.
+pub(crate) fn on_changes(
+    shard: &mut Shard,
+    turn: &mut Turn,
+    owner: ShardId,
+    session: i32,
+    changes: Vec<SessionChange>,
+) {
+    let waiting = shard.requests.sessions.waiting(session);
+    let waiting = waiting.and_then(|id| Some((id, shard.requests.fetches.take_with_deadline(id)?)));
+    let Some((id, (deadline, mut wait))) = waiting else {
+        if is_planted(Planted::ChangeBetweenFetchesLost) {
+            return;
+        }
+        for change in &changes {
+            shard.requests.sessions.set_progress(session, &change.item, Progress::Due);
+        }
+        return;
+    };
+    // A fetch that only awaits other shards starts no more reads. Busy shards could otherwise delay it without end.
+    let is_complete = wait.is_complete();
+    let mut due = Vec::new();
+    for change in changes {
+        let index = match shard.requests.sessions.progress(session, &change.item) {
+            Some(Progress::InFetch(index)) => index as usize,
+            Some(Progress::WatchedFrom(_)) if !is_complete => {
+                let Some(item) = shard.requests.sessions.item(session, &change.item).cloned() else {
+                    continue;
+                };
+                let location = Ok((change.id, owner));
+                let location =
+                    fetch::authorize(shard, &wait.call, &wait.conditions, &item, &location).and(location);
+                join(shard, &mut wait, session, item, location)
+            }
+            _ => {
+                shard.requests.sessions.set_progress(session, &change.item, Progress::Due);
+                continue;
+            }
+        };
+        if wait.watched_from.get_mut(index).and_then(Option::take).is_none() {
+            continue;
+        }
+        match change.outcome {
+            // The fetch has asked for another offset if it already holds records of the partition.
+            Some(outcome) if change.item == wait.items[index] => wait.store(index, outcome),
+            _ if is_complete => {}
+            _ => due.push(index),
+        }
+    }
+    if owner == shard.id {
+        wait.read_here(shard, turn, due);
+    } else if !due.is_empty() {
+        wait.missing += 1;
+        shard.send_part(turn, owner, id, Part::Fetch(wait.part_of(owner, due, true)));
+    }
+    fetch::complete_or_wait(shard, turn, id, deadline, wait);
+}
+
+/// Adds an idle partition to the fetch, and returns its index there. The caller must store a result for it, unless
+/// `location` is an error.
+fn join(
+    shard: &mut Shard,
+    wait: &mut FetchWait,
+    session: i32,
+    item: PartitionFetch,
+    location: Location,
+) -> usize {
+    let index = wait.items.len();
+    shard.requests.sessions.set_progress(session, &item, Progress::InFetch(index as u32));
+    wait.outcomes.push(PartitionFetchResult::failed(location.err().unwrap_or(ErrorCode::None)));
+    wait.watched_from.push(location.is_ok().then_some(item.fetch_offset));
+    wait.locations.push(location);
+    wait.items.push(item);
+    index
+}
+
+/// Adds the idle partitions that the client may no longer read, so that the fetch reports them.
+pub(super) fn join_unauthorized(shard: &mut Shard, wait: &mut FetchWait) {
+    let Some(session) = wait.watched_session else { return };
+    for item in shard.requests.sessions.idle_items(session) {
+        let location = fetch::locate(shard, &wait.call, &wait.conditions, &item);
+        if location.is_err() {
+            join(shard, wait, session, item, location);
+        }
+    }
+}
+
+/// Cleans up after sessions that were closed or evicted, and after fetches that a newer one has overtaken.
+pub(super) fn clean_up(shard: &mut Shard, turn: &mut Turn) {
+    let leftovers = shard.requests.sessions.take_leftovers();
+    for id in leftovers.fetches {
+        // No change will reach this fetch any more, so the client had better send another one.
+        if let Some(mut wait) = shard.requests.fetches.take(id) {
+            wait.watched_session = None;
+            wait.expired = true;
+            fetch::complete_or_wait(shard, turn, id, NEVER, wait);
+        }
+    }
+    for session in leftovers.watched_sessions {
+        shard.unwatch_session(SessionKey { shard: shard.id, session });
+        for other in (0..shard.node.shards).map(ShardId).filter(|other| *other != shard.id) {
+            turn.send(other, Message::CancelSessionWatch { session });
+        }
+    }
+}

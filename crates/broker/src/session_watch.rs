@@ -1,0 +1,146 @@
+//! Watches this shard's partitions for the fetch sessions of consumers, so that a fetch need not read idle partitions,
+//! nor ask their shards. `handlers::session_fetch` is the other side.
+//!
+//! Invariant: after a read for a session has ended at `PartitionFetchResult::end_offset`, the session gets a
+//! `SessionChange` for the next change of that partition.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use actor::fetch_part::{FetchConditions, PartitionFetch, PartitionFetchResult, SessionChange};
+use actor::message::Message;
+use actor::metrics::TopicCounts;
+use platform::{Planted, is_planted};
+use types::TopicIdPartition;
+
+use crate::handlers::session_fetch;
+use crate::partition_read::ReadBudget;
+use crate::replica_sessions::SessionKey;
+use crate::shard::{Shard, Turn};
+
+/// What a session gets when the partition changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum OnChange {
+    /// The result of a read. This spares a fetch on another shard the round trip to ask for it.
+    Records,
+    /// Only a notice, because the last records have not reached the consumer yet, or because the session is on this
+    /// shard and can read for itself.
+    Notice,
+    /// Nothing, because the session has had its notice.
+    Nothing,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct PartitionWatch {
+    /// The fetch offset is where the last read has ended.
+    item: PartitionFetch,
+    on_change: OnChange,
+}
+
+#[derive(Debug)]
+struct WatchedSession {
+    conditions: FetchConditions,
+    /// The partitions that may have a watch for the session.
+    partitions: BTreeSet<TopicIdPartition>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct SessionWatches {
+    sessions: BTreeMap<SessionKey, WatchedSession>,
+    /// The watches that have fired in this turn.
+    fired: BTreeMap<SessionKey, Vec<(TopicIdPartition, PartitionWatch)>>,
+}
+
+impl SessionWatches {
+    /// Must be called before the reads of each fetch, because a consumer can change its conditions.
+    pub fn set_conditions(&mut self, key: SessionKey, conditions: &FetchConditions) {
+        let conditions = conditions.clone();
+        match self.sessions.get_mut(&key) {
+            Some(session) => session.conditions = conditions,
+            None => {
+                drop(self.sessions.insert(key, WatchedSession { conditions, partitions: BTreeSet::new() }))
+            }
+        }
+    }
+
+    /// Fires the watches of a partition that has changed. They are reported in `Shard::report_session_changes`.
+    pub fn fire(&mut self, id: TopicIdPartition, watches: &mut BTreeMap<SessionKey, PartitionWatch>) {
+        watches.retain(|key, watch| {
+            // A watch that was not renewed since the last change may belong to a consumer that is gone.
+            if watch.on_change == OnChange::Nothing {
+                return false;
+            }
+            self.fired.entry(*key).or_default().push((id, watch.clone()));
+            watch.on_change = OnChange::Nothing;
+            true
+        });
+    }
+}
+
+impl Shard {
+    /// Watches a partition from the offset at which `outcome` ends.
+    pub(crate) fn watch_for_session(
+        &mut self,
+        key: SessionKey,
+        id: &TopicIdPartition,
+        item: &PartitionFetch,
+        outcome: &PartitionFetchResult,
+    ) {
+        let Some(session) = self.requests.session_watches.sessions.get_mut(&key) else { return };
+        let Some(fetch_offset) = outcome.end_offset(item, &session.conditions) else { return };
+        let Some(partition) = self.partitions.get_mut(id) else { return };
+        let reads_ahead = key.shard != self.id && outcome.size == 0;
+        let watch = PartitionWatch {
+            item: PartitionFetch { fetch_offset, ..item.clone() },
+            on_change: if reads_ahead { OnChange::Records } else { OnChange::Notice },
+        };
+        if partition.session_watches.insert(key, watch).is_none() {
+            session.partitions.insert(*id);
+        }
+    }
+
+    /// The consumer has got the last results of these partitions, so it is likely to want their next records too.
+    pub(crate) fn on_session_served(&mut self, key: SessionKey, served: &[(TopicIdPartition, TopicCounts)]) {
+        for (id, counts) in served {
+            let Some(partition) = self.partitions.get_mut(id) else { continue };
+            partition.counts.add(counts);
+            if let Some(watch) = partition.session_watches.get_mut(&key)
+                && watch.on_change == OnChange::Notice
+            {
+                watch.on_change = OnChange::Records;
+            }
+        }
+    }
+
+    pub(crate) fn unwatch_session(&mut self, key: SessionKey) {
+        let Some(session) = self.requests.session_watches.sessions.remove(&key) else { return };
+        for id in &session.partitions {
+            if let Some(partition) = self.partitions.get_mut(id) {
+                partition.session_watches.remove(&key);
+            }
+        }
+    }
+
+    /// Each session gets one message, however many of its partitions have changed in this turn.
+    pub(crate) fn report_session_changes(&mut self, turn: &mut Turn) {
+        while let Some((key, fired)) = self.requests.session_watches.fired.pop_first() {
+            let Some(session) = self.requests.session_watches.sessions.get(&key) else { continue };
+            let conditions = session.conditions.clone();
+            let mut budget = ReadBudget::new(conditions.max_bytes);
+            let mut changes = Vec::with_capacity(fired.len());
+            for (id, PartitionWatch { item, on_change }) in fired {
+                let mut outcome = None;
+                if on_change == OnChange::Records {
+                    let read = self.read_partition(turn, &id, &item, &conditions, &mut budget);
+                    self.watch_for_session(key, &id, &item, &read);
+                    outcome = Some(read);
+                }
+                changes.push(SessionChange { id, item, outcome });
+            }
+            if key.shard == self.id {
+                session_fetch::on_changes(self, turn, key.shard, key.session, changes);
+            } else if !is_planted(Planted::WakeLost) {
+                turn.send(key.shard, Message::SessionChanged { session: key.session, changes });
+            }
+        }
+    }
+}
