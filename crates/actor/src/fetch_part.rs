@@ -54,6 +54,8 @@ pub struct SessionChange {
     pub item: PartitionFetch,
     /// The result of reading `item`, if the sender has done so.
     pub outcome: Option<PartitionFetchResult>,
+    /// The monotonic time in microseconds of that read.
+    pub read_at_us: u64,
 }
 
 /// The part of a follower's fetch that is sent to one shard. It covers the session's partitions that this shard owns.

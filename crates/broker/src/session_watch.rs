@@ -134,7 +134,7 @@ impl Shard {
                     self.watch_for_session(key, &id, &item, &read);
                     outcome = Some(read);
                 }
-                changes.push(SessionChange { id, item, outcome });
+                changes.push(SessionChange { id, item, outcome, read_at_us: turn.now.monotonic_us });
             }
             if key.shard == self.id {
                 session_fetch::on_changes(self, turn, key.shard, key.session, changes);

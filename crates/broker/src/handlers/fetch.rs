@@ -28,6 +28,8 @@ pub(super) type Location = Result<(TopicIdPartition, ShardId), ErrorCode>;
 /// A fetch that has no response yet.
 pub(crate) struct FetchWait {
     pub(super) call: Call,
+    /// Monotonic time in microseconds.
+    pub(super) started_us: u64,
     kind: FetchKind,
     pub(super) conditions: FetchConditions,
     min_bytes: u64,
@@ -81,6 +83,7 @@ pub(crate) fn handle(shard: &mut Shard, turn: &mut Turn, call: Call, request: Fe
     let locations: Vec<Location> = items.iter().map(|item| locate(shard, &call, &conditions, item)).collect();
     let wait = FetchWait {
         call,
+        started_us: turn.now.monotonic_us,
         kind,
         min_bytes,
         outcomes: items

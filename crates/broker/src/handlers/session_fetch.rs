@@ -58,9 +58,11 @@ pub(crate) fn on_changes(
         if wait.watched_from.get_mut(index).and_then(Option::take).is_none() {
             continue;
         }
+        // The offsets differ if the fetch already holds records of the partition. A read from before the fetch could
+        // report a high watermark below a record that was acknowledged before the client asked.
+        let is_usable = change.item == wait.items[index] && change.read_at_us >= wait.started_us;
         match change.outcome {
-            // The fetch has asked for another offset if it already holds records of the partition.
-            Some(outcome) if change.item == wait.items[index] => wait.store(index, outcome),
+            Some(outcome) if is_usable => wait.store(index, outcome),
             _ if is_complete => {}
             _ => due.push(index),
         }

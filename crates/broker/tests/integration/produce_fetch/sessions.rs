@@ -181,20 +181,30 @@ fn no_order_of_messages_loses_a_change() {
 }
 
 #[test]
-fn a_fetch_that_does_not_wait_sees_every_acknowledged_record() {
+fn a_response_has_the_records_that_were_acknowledged_before_its_request() {
+    for max_wait_ms in [0, 60_000] {
+        check_acknowledged_records_are_seen(max_wait_ms);
+    }
+}
+
+fn check_acknowledged_records_are_seen(max_wait_ms: i32) {
     let (mut node, mut consumer) = start(Node::new(2));
     let is_elsewhere = |&partition: &i32| {
         broker::shard_of(&TopicIdPartition { topic_id: consumer.topic_id, partition }, 2) == ShardId(1)
     };
     let partition = (0..PARTITIONS).find(is_elsewhere).unwrap();
     let writer = node.connect(1);
-    node.send(writer, 9, produce_request("t", 1, vec![(partition, batch(&["a"]))]));
-    node.advance(1, 1);
-    assert!(node.take_reply(writer).is_some());
-    consumer.send(&mut node, 0);
+    for _ in 0..2 {
+        node.send(writer, 9, produce_request("t", 1, vec![(partition, batch(&["a"]))]));
+        node.advance(1, 1);
+        assert!(node.take_reply(writer).is_some());
+    }
+    // The reports of both changes are still under way.
+    node.now.monotonic_us += 1;
+    consumer.send(&mut node, max_wait_ms);
     node.run();
     consumer.receive(&mut node).unwrap();
-    assert_eq!(consumer.offsets[partition as usize], 1);
+    assert_eq!(consumer.offsets[partition as usize], 2, "{max_wait_ms} ms");
 }
 
 #[test]
