@@ -99,7 +99,6 @@ impl Quorum {
     fn request_controlled_shutdown_locally(&mut self, turn: &mut Turn<'_>) {
         let Some(epoch) = self.local_broker.epoch() else { return self.end_controlled_shutdown(turn) };
         let request = self.heartbeat_request(epoch);
-        self.explain_shutdown(&request);
         let outcome = self.decide(turn, |controller, context| {
             controller.on_heartbeat_received(&request, context.now_ms);
             controller.broker_heartbeat(&request, context)

@@ -245,7 +245,6 @@ impl Quorum {
                 self.append_and_answer(outcome, caller, Response::BrokerRegistration, turn);
             }
             Request::BrokerHeartbeat(request) => {
-                self.explain_shutdown(&request);
                 if let Caller::Connection(call, _) = &caller {
                     self.dead_broker_detection.on_heartbeat(call.connection, &request);
                     self.on_heartbeat_tags(call.connection, &request, turn);

@@ -16,7 +16,6 @@ use actor::event::{Address, ConnectionId, Effect, Event};
 use protocol::messages::BrokerHeartbeatRequest;
 use types::NodeId;
 
-use super::events::FencingCause;
 use super::reachability::{Reachability, ReachableEndpoint};
 use super::{Quorum, Turn};
 
@@ -288,7 +287,7 @@ impl Quorum {
             return;
         }
         let evidence = format!("it accepts no connections: {reason}");
-        self.events.explain_fencing(broker.0, FencingCause::Fault(evidence));
+        self.events.explain_fencing(broker.0, evidence);
         let decided = self.decide(turn, |controller, _| controller.fence_dead_broker(broker.0, broker.1));
         if let Some(outcome) = decided {
             self.append(outcome, turn);

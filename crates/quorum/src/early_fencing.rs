@@ -14,7 +14,6 @@ use protocol::Request;
 use types::{NodeId, Offset};
 
 use super::active::monotonic_ms;
-use super::events::FencingCause;
 use super::{Quorum, Turn};
 
 /// The lane of the probes' connections. `controller_channel` lists the other lanes.
@@ -199,7 +198,7 @@ impl Quorum {
                     outcome.reply,
                 );
                 if outcome.reply.is_fenced {
-                    self.events.explain_fencing(id, FencingCause::Fault(text));
+                    self.events.explain_fencing(id, text);
                 } else {
                     turn.report(EventKind::BrokerDemoted, format!("broker {id} is demoted: {text}"));
                 }

@@ -6,7 +6,6 @@ use metadata::controller::{Schedule, Task};
 use protocol::records::metadata::MetadataRecord;
 
 use super::active::monotonic_ms;
-use super::events::FencingCause;
 use super::{Quorum, Turn};
 
 impl Quorum {
@@ -100,7 +99,7 @@ impl Quorum {
             {
                 let ms = self.config.i64("broker.session.timeout.ms");
                 let evidence = format!("it sent no heartbeat within its session timeout of {ms} ms");
-                self.events.explain_fencing(change.broker_id, FencingCause::Fault(evidence));
+                self.events.explain_fencing(change.broker_id, evidence);
             }
         }
     }

@@ -118,6 +118,13 @@ impl Controller {
         let (id, epoch) = (broker.id, broker.epoch);
         match next {
             State::Fenced if broker.fenced => Vec::new(),
+            // Kafka only fences a broker that leads nothing. The other nodes could not tell that from a failure.
+            State::ShutdownNow if broker.is_active() => {
+                let mut records =
+                    vec![registration_change(id, epoch, |change| change.in_controlled_shutdown = 1)];
+                records.extend(self.fence_records(id, epoch));
+                records
+            }
             State::Fenced | State::ShutdownNow => self.fence_records(id, epoch),
             State::Unfenced if broker.fenced => {
                 let mut records = vec![registration_change(id, epoch, |change| change.fenced = -1)];

@@ -180,6 +180,17 @@ fn a_controlled_shutdown_waits_for_the_other_brokers() {
     assert_eq!(lines, ["BrokerRegistrationChange 1 fenced=1"]);
 }
 
+#[test]
+fn a_broker_that_leads_nothing_stops_at_once_and_is_recorded_as_shut_down() {
+    let mut node = Harness::ready(2);
+    let (lines, response) = node.heartbeat(1, node.epoch(1), false, true);
+    assert!(response.should_shut_down && response.is_fenced);
+    assert_eq!(
+        lines,
+        ["BrokerRegistrationChange 1 inControlledShutdown", "BrokerRegistrationChange 1 fenced=1"]
+    );
+}
+
 /// Tests whether a topic with three replicas can be created in each state of broker 3. The last state is the one
 /// after a clean shutdown.
 #[test]

@@ -204,7 +204,7 @@ fn a_clean_shutdown_does_not_vouch_for_a_new_directory() {
         cluster.report(3, None);
         assert_eq!(cluster.assign_new_directory(3), ErrorCode::None);
         // Being fenced and unfenced does not restore the trust.
-        cluster.fence(3);
+        cluster.node.heartbeat(3, cluster.node.epoch(3), true, false);
         cluster.node.heartbeat(3, cluster.node.epoch(3), false, false);
         assert_eq!(cluster.leader_after(0), NO_LEADER, "{level}");
         cluster.crashed(1, Some(100));

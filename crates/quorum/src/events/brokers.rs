@@ -7,14 +7,6 @@ use types::LeaderEpoch;
 
 use super::ClusterEvents;
 
-#[derive(Debug)]
-pub(crate) enum FencingCause {
-    /// The broker has asked for permission to shut down.
-    Shutdown,
-    /// The evidence against the broker, such as `it accepts no connections`.
-    Fault(String),
-}
-
 impl ClusterEvents {
     pub(super) fn on_broker_changed(&mut self, before: &Broker, after: &Broker, epoch: LeaderEpoch) {
         let id = after.id;
@@ -47,7 +39,7 @@ impl ClusterEvents {
         let id = broker.id;
         let cause = self.causes.remove(&id).filter(|(decided_in, _)| *decided_in == epoch);
         match cause.map(|(_, cause)| cause) {
-            Some(FencingCause::Fault(evidence)) => {
+            Some(evidence) => {
                 self.add(EventKind::BrokerFenced, format!("broker {id} is fenced: {evidence}"));
             }
             None if !broker.in_controlled_shutdown => {
@@ -59,7 +51,7 @@ impl ClusterEvents {
                 };
                 self.add(EventKind::BrokerFenced, text);
             }
-            Some(FencingCause::Shutdown) | None => {
+            None => {
                 self.add(EventKind::BrokerStopped, format!("broker {id} has finished a controlled shutdown"));
             }
         }

@@ -12,12 +12,10 @@ use std::sync::Arc;
 
 use actor::cluster_event::{ClusterEvent, EventKind};
 use metadata::image::{Broker, MetadataImage, Partition};
-use protocol::messages::BrokerHeartbeatRequest;
 use protocol::records::metadata::MetadataRecord;
 use types::{LeaderEpoch, NodeId, Uuid};
 
 use super::{Quorum, Turn};
-pub(super) use brokers::FencingCause;
 use partitions::PartitionChanges;
 
 #[derive(Debug, Default)]
@@ -34,7 +32,7 @@ pub(super) struct ClusterEvents {
     leaderless_since_us: Option<u64>,
     /// Why this node, as the active controller, fences a broker. An entry waits for the commit of its record, which
     /// can come after the next election. It explains only a record of its own epoch.
-    causes: BTreeMap<i32, (LeaderEpoch, FencingCause)>,
+    causes: BTreeMap<i32, (LeaderEpoch, String)>,
     partition_changes: PartitionChanges,
     unreported: Vec<ClusterEvent>,
 }
@@ -58,10 +56,10 @@ impl ClusterEvents {
         ClusterEvents { own_id: own_id.0, ..ClusterEvents::default() }
     }
 
-    /// Notes why this controller fences a broker. The event is reported when the fencing is committed.
-    pub fn explain_fencing(&mut self, broker: i32, cause: FencingCause) {
+    /// Notes why this controller fences a broker, such as `it accepts no connections`. The event is reported when the fencing is committed.
+    pub fn explain_fencing(&mut self, broker: i32, evidence: String) {
         if let Some((_, epoch)) = self.controller {
-            self.causes.insert(broker, (epoch, cause));
+            self.causes.insert(broker, (epoch, evidence));
         }
     }
 
@@ -168,18 +166,6 @@ impl Quorum {
         self.events.report(is_alone || self.stopping, turn);
         if !self.events.is_caught_up {
             self.events.is_caught_up = self.local_broker.was_ready && self.has_applied_own_start();
-        }
-    }
-
-    /// A broker that leads nothing is fenced as soon as it asks to stop, and the records do not say why.
-    pub(super) fn explain_shutdown(&mut self, heartbeat: &BrokerHeartbeatRequest) {
-        let Some(active) = &self.active else { return };
-        if heartbeat.want_shut_down
-            && let Some(broker) = active.controller.image().cluster.broker(heartbeat.broker_id)
-            && broker.epoch == heartbeat.broker_epoch
-            && !broker.fenced
-        {
-            self.events.explain_fencing(broker.id, FencingCause::Shutdown);
         }
     }
 
