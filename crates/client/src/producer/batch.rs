@@ -41,6 +41,8 @@ pub struct PendingBatch {
     pub created: Instant,
     pub tries: u32,
     pub not_before: Option<Instant>,
+    /// Why the last attempt has failed, for the error if the batch expires.
+    pub last_error: Option<Box<Error>>,
     /// The batch's producer id, epoch and base sequence number. They stay fixed until the partition starts a new epoch.
     pub numbering: Option<(Identity, i32)>,
     /// True if the batch has been sent and may have been written by the broker.
@@ -73,6 +75,7 @@ impl PendingBatch {
             created,
             tries: 0,
             not_before: None,
+            last_error: None,
             numbering: None,
             in_doubt: false,
             filling: Some(filling),
@@ -164,6 +167,7 @@ impl PendingBatch {
             created: self.created,
             tries: self.tries,
             not_before: None,
+            last_error: None,
             numbering: self
                 .numbering
                 .map(|(identity, first)| (identity, sequence_after(first, self.count / 2))),

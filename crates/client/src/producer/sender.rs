@@ -456,6 +456,7 @@ impl Inner {
             sent.batch.not_before =
                 Some(now + retry::backoff(self.cluster.config(), error, sent.batch.tries));
             sent.batch.tries += 1;
+            sent.batch.last_error = Some(Box::new(error.clone()));
             self.meter.counts().record_retry_total += u64::from(sent.batch.count().unsigned_abs());
             return queue.put_back(sent.batch);
         }
@@ -587,8 +588,9 @@ impl Inner {
 
 /// Builds the error that Kafka's client reports for records that have exceeded `delivery.timeout.ms`.
 fn expiry(topic: &str, partition: i32, batch: &PendingBatch, now: Instant) -> Error {
+    let cause = batch.last_error.as_ref().map(|error| format!(". Last error: {error}")).unwrap_or_default();
     Error::TimedOut(format!(
-        "Expiring {} record(s) for {topic}-{partition}:{} ms has passed since batch creation",
+        "Expiring {} record(s) for {topic}-{partition}:{} ms has passed since batch creation{cause}",
         batch.count(),
         (now - batch.created).as_millis()
     ))

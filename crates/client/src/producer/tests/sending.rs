@@ -81,6 +81,20 @@ async fn a_negative_partition_is_refused_at_once() {
 }
 
 #[tokio::test]
+async fn a_record_that_expires_names_its_last_error() {
+    let broker = TestBroker::start();
+    let backoff = Duration::from_secs(60);
+    let options = broker.cluster().config().clone();
+    let cluster =
+        Cluster::new(crate::ClientConfig { retry_backoff: backoff, retry_backoff_max: backoff, ..options });
+    let config = ProducerConfig { delivery_timeout: Duration::from_secs(3), ..Default::default() };
+    let producer = Producer::new(cluster, config);
+    broker.state().refuses = Some(ErrorCode::NotEnoughReplicas);
+    let error = producer.send(record("a")).await.unwrap().wait().await.unwrap_err().to_string();
+    assert!(error.contains("since batch creation. Last error: ") && error.contains("in-sync"), "{error}");
+}
+
+#[tokio::test]
 async fn metrics_count_records_retries_failures_and_memory() {
     let broker = TestBroker::start();
     let producer = Producer::new(broker.cluster(), long_linger());
