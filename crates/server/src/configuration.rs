@@ -12,6 +12,7 @@ mod likely_mistakes;
 mod open_listeners;
 mod resolve_values;
 pub mod secrets;
+mod shared_ports;
 mod zookeeper;
 
 use std::collections::BTreeMap;
@@ -202,6 +203,7 @@ impl ConfigurationValues {
             );
             return Err(Invalid { place: self.place_text(Some(METRICS_LISTENER)), message });
         }
+        self.refuse_shared_ports(&config)?;
         Ok(config)
     }
 
