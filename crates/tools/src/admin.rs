@@ -85,6 +85,11 @@ pub fn java_text(error: &Error) -> String {
         Error::Config(_) | Error::Malformed(_) => "org.apache.kafka.common.KafkaException".to_owned(),
     };
     match error {
+        Error::Unsupported(protocol::ApiKey::Metadata) => {
+            format!(
+                "{name}: The node does not support METADATA. If this is a controller's port, use a broker's"
+            )
+        }
         Error::Unsupported(api_key) => {
             format!("{name}: The node does not support {}", screaming_snake_case(api_key.name()))
         }

@@ -47,7 +47,7 @@ const POSITIONS: [&str; 6] =
     ["bootstrap-server", "topic", "num-records", "producer-acks", "record-size", "command-config"];
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
-    let named = arguments.iter().any(|argument| argument.starts_with("--") && argument != "--help");
+    let named = arguments.iter().any(|argument| argument.starts_with("--"));
     if arguments.is_empty() || named {
         return options::main(&COMMAND_LINE, arguments, run);
     }

@@ -189,7 +189,8 @@ fn properties(arguments: &Arguments) -> Result<Properties, ToolExit> {
 
 /// The payloads of the records.
 enum Payloads {
-    Same(Bytes),
+    /// The size, and the state of the random numbers.
+    Letters(usize, u64),
     FromFile(Vec<Bytes>, u64),
     Increasing,
 }
@@ -197,10 +198,7 @@ enum Payloads {
 impl Payloads {
     fn new(arguments: &Arguments, record_size: Option<i32>) -> Result<Payloads, ToolExit> {
         if let Some(size) = record_size {
-            let mut state = 1;
-            // Capital letters, as in Kafka's tool, because they compress a little.
-            let letters = (0..size).map(|_| b'A' + (random(&mut state) % 26) as u8);
-            return Ok(Payloads::Same(letters.collect()));
+            return Ok(Payloads::Letters(size.unsigned_abs() as usize, 1));
         }
         let Some(path) = arguments.value("--payload-file") else { return Ok(Payloads::Increasing) };
         say!("Reading payloads from: {}", path);
@@ -226,14 +224,27 @@ impl Payloads {
 
     fn next(&mut self, number: u64) -> Bytes {
         match self {
-            Payloads::Same(payload) => payload.clone(),
+            Payloads::Letters(size, state) => letters(*size, state),
             Payloads::Increasing => Bytes::from(number.to_string()),
             Payloads::FromFile(payloads, state) => {
-                let index = (random(state) as usize).checked_rem(payloads.len()).unwrap_or(0);
+                let index = ((random(state) >> 33) as usize).checked_rem(payloads.len()).unwrap_or(0);
                 payloads.get(index).cloned().unwrap_or_default()
             }
         }
     }
+}
+
+/// Other capital letters for each record, as in Kafka's tool. A repeated payload would compress to almost nothing.
+fn letters(size: usize, state: &mut u64) -> Bytes {
+    let mut payload = Vec::with_capacity(size.next_multiple_of(8));
+    while payload.len() < size {
+        payload.extend_from_slice(&random(state).to_le_bytes());
+    }
+    payload.truncate(size);
+    for byte in &mut payload {
+        *byte = b'A' + ((u16::from(*byte) * 26) >> 8) as u8;
+    }
+    payload.into()
 }
 
 /// The next pseudo-random number, generated with xorshift64*.
@@ -241,7 +252,7 @@ fn random(state: &mut u64) -> u64 {
     *state ^= *state >> 12;
     *state ^= *state << 25;
     *state ^= *state >> 27;
-    state.wrapping_mul(0x2545_f491_4f6c_dd1d) >> 33
+    state.wrapping_mul(0x2545_f491_4f6c_dd1d)
 }
 
 /// Statistics that every completed send updates.
@@ -419,9 +430,11 @@ mod tests {
 
     #[test]
     fn payloads_come_from_the_chosen_source() {
-        let mut same = Payloads::new(&Arguments::default(), Some(30)).unwrap();
-        let payload = same.next(0);
-        assert_eq!((payload.len(), same.next(9)), (30, payload.clone()));
+        let mut letters = Payloads::new(&Arguments::default(), Some(301)).unwrap();
+        let payload = letters.next(0);
+        assert_eq!(payload.len(), 301);
+        assert_ne!(letters.next(1), payload);
+        assert!((b'A'..=b'Z').all(|letter| payload.contains(&letter)));
         assert!(payload.iter().all(u8::is_ascii_uppercase));
         assert_eq!(Payloads::Increasing.next(7), "7");
         let parts = vec![Bytes::from("a"), Bytes::from("b")];

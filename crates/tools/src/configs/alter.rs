@@ -88,6 +88,15 @@ pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<
         check_loggers(admin, name, change).await?;
     }
     admin.alter_configs(&resource, &change.operations()).await.map_err(refused)?;
+    if *kind == Kind::Brokers {
+        // Brokers accept any name, because a plugin may read it.
+        for (name, meant) in metadata::configs::unknown_names(&change.set) {
+            let hint = meant.map(|meant| format!(" Did you mean {meant}?")).unwrap_or_default();
+            eprintln!(
+                "WARN {name} is stored, but it is not a known broker config and may have no effect.{hint}"
+            );
+        }
+    }
     print_completion(*kind, name);
     Ok(())
 }

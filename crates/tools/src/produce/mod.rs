@@ -111,6 +111,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let mut config = ProducerConfig::from_properties(&properties)?;
         let limit = SizeLimit::apply(&admin, topic, &properties, &mut config).await;
         let producer = Producer::new(cluster, config);
+        // After a signal, the tool would otherwise go on sending until `delivery.timeout.ms`.
+        producer.end_with_runtime();
         let outcome = Arc::new(Outcome::default());
         let sent = send_all(&producer, records(input, encoder, template, limit), &outcome).await;
         // A signal must not be lost while the brokers are awaited.

@@ -57,6 +57,7 @@ fn nouns_show_their_verbs() {
         user.expect(code, &format!("barnabas {noun}"), verb);
         user.expect(0, &format!("barnabas help {noun}"), &format!("\n  {verb} "));
     }
+    user.expect(1, "barnabas kafka-e2e-latency --help", "--producer-acks");
     user.expect(0, "barnabas help groups", "see: barnabas kafka-consumer-groups --help");
     user.expect(0, "barnabas help check-config", "Usage: barnabas check-config ");
     user.expect(0, "barnabas help topics create", "usage: barnabas topics create TOPIC");

@@ -46,6 +46,8 @@ fn each_argument_takes_effect_or_is_named() {
     run(1, "topics delete c --if-exists d", "The argument 'd' has no effect");
     run(1, "groups delete g --dry-run", "--dry-run has no effect without --reset-offsets");
     assert!(!run(1, "users add alice canary", "The password is asked for").contains("canary"));
+    let alter = "configs --alter --entity-type brokers --entity-default --add-config min.insync.replica=2";
+    run(0, alter, "Did you mean min.insync.replicas?");
     run(0, "topics list c", "WARN The argument 'c' has no effect");
     run(0, "kafka-topics --describe --topic c d", "WARN The argument 'd' has no effect");
     assert_eq!(run(0, "topics list", ""), "c\nd\n");

@@ -79,6 +79,15 @@ fn records_keep_their_keys_headers_and_bytes() {
         "until barnabas consume big --last 1 | grep -q sent; do sleep 0.1; done; kill $!; wait $!";
     let line = format!("exec 3<>pipe; echo sent >&3; barnabas produce big <&3 & {interrupt}");
     run(&user, 143, &line, "No record after that of line 1");
+    // The second signal ends the wait for a broker that does not respond.
+    let broker = node.pid();
+    let line = format!(
+        "exec 3<>pipe; echo first >&3; barnabas produce big <&3 & \
+         until barnabas consume big --last 1 | grep -q first; do sleep 0.1; done; \
+         kill -STOP {broker}; echo second >&3; for _ in $(seq 60); do sleep 0.3; kill $! || break; done; \
+         kill -9 $!; kill -CONT {broker}; wait $!"
+    );
+    run(&user, 143, &line, "Wrote ");
     run(&user, 0, "barnabas topics alter t --delete-config retention.ms --partitions 2", "");
     assert!(!run(&user, 0, "barnabas topics describe t", "PartitionCount: 2").contains("retention.ms"));
     node.stop();

@@ -88,6 +88,10 @@ impl User {
 }
 
 impl Node {
+    pub fn pid(&self) -> u32 {
+        self.process.id()
+    }
+
     pub fn id(&self) -> u32 {
         self.process.id()
     }
