@@ -48,6 +48,8 @@ pub fn number(value: f64) -> String {
     match value.abs() {
         size if size >= 1000.0 => format!("{value:.0}"),
         size if size >= 10.0 => format!("{value:.1}"),
+        // Ratios such as that of the time to start would read 0.00.
+        size if size > 0.0 && size < 0.1 => format!("{value:.3}"),
         _ => format!("{value:.2}"),
     }
 }
@@ -241,7 +243,7 @@ mod tests {
 
     #[test]
     fn numbers_are_short() {
-        for (value, expected) in [(0.123, "0.12"), (12.34, "12.3"), (12345.6, "12346")] {
+        for (value, expected) in [(0.0044, "0.004"), (0.123, "0.12"), (12.34, "12.3"), (12345.6, "12346")] {
             assert_eq!(number(value), expected);
         }
     }
