@@ -239,7 +239,13 @@ impl World {
         let next_base = log.segments.get(1).map_or(i64::MAX, |segment| segment.base_offset);
         let first = log.batches.iter().filter(|batch| batch.base_offset < next_base);
         let end = first.clone().map(|batch| batch.next_offset).max().unwrap_or(0);
+        // A segment of emptied batches expires by the time of its file, which the clock's faults may have put ahead.
+        let is_emptied = log
+            .segments
+            .first()
+            .is_some_and(|segment| segment.bytes == first.clone().count() * records::HEADER_SIZE);
         let is_due = self.model.compaction.config.deletes
+            && !is_emptied
             && self.model.fault_periods.is_healthy(machine, since)
             && self.model.committed_ends.since(machine, *id, since) >= end;
         match first.map(|batch| batch.max_timestamp).max() {

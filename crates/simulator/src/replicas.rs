@@ -119,7 +119,7 @@ impl World {
                 }
                 if before.replicas != partition.replicas {
                     self.model.survival.reassigned(*id, partitions.keys());
-                    self.model.moves.reassigned(id, &partition.replicas);
+                    self.model.moves.reassigned(id, &before.replicas, &partition.replicas);
                     self.model.compaction.reassigned(id, before, partition);
                 }
                 if before.directories != partition.directories {

@@ -32,10 +32,11 @@ impl Moves {
         self.wanted.retain(|(other, _), _| *other != machine);
     }
 
-    /// Called when a partition is reassigned. Forgets the expected moves on machines that no longer host a replica of
-    /// it.
-    pub fn reassigned(&mut self, id: &TopicIdPartition, replicas: &[MachineIndex]) {
-        self.wanted.retain(|(machine, other), _| other != id || replicas.contains(machine));
+    /// Called when a partition is reassigned. Forgets the expected moves on machines that lose or gain a replica. A
+    /// machine with old metadata may have accepted a move of a replica that it had already lost.
+    pub fn reassigned(&mut self, id: &TopicIdPartition, before: &[MachineIndex], after: &[MachineIndex]) {
+        let stays = |machine: &MachineIndex| before.contains(machine) && after.contains(machine);
+        self.wanted.retain(|(machine, other), _| other != id || stays(machine));
     }
 
     /// Checks a replica at the end of the run. `places` lists the log directories that contain a log of this replica.
@@ -99,10 +100,13 @@ mod tests {
         assert!(moves.check_end(0, &id, &[0, 1]).is_err());
         assert!(moves.check_end(0, &id, &[1]).is_ok());
         assert!(moves.check_end(1, &id, &[0]).is_ok(), "the replica of another machine");
-        moves.reassigned(&id, &[0, 2]);
+        moves.reassigned(&id, &[0, 1], &[0, 2]);
         assert!(moves.check_end(0, &id, &[0]).is_err());
-        moves.reassigned(&id, &[1, 2]);
+        moves.reassigned(&id, &[0, 2], &[1, 2]);
         assert!(moves.check_end(0, &id, &[0]).is_ok());
+        moves.accepted(0, id, 1);
+        moves.reassigned(&id, &[1, 2], &[0, 1, 2]);
+        assert!(moves.check_end(0, &id, &[0]).is_ok(), "a new replica");
         moves.accepted(0, id, 1);
         moves.forget(0);
         assert!(moves.check_end(0, &id, &[0]).is_ok());
