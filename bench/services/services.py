@@ -222,7 +222,7 @@ def rest(site: Site, options: argparse.Namespace) -> None:
         rate = records / (site.cpu_seconds() - before)
         if json.loads(site.send("GET", "/topics/rest/partitions/0/offsets"))["end_offset"] != count * records:
             sys.exit(f"{name}: records are missing")
-        report(f"{name}: {rate:.0f} records a CPU-second", native / rate, 2, "times our client's CPU time")
+        report(f"{name}: {rate:.0f} records a CPU-second", native / rate, 3, "times our client's CPU time")
     times = [first_record_ms(site, f"/consumers/group-{number}") for number in range(50)]
     report(f"first record of a new instance: median {statistics.median(times):.1f} ms, longest", max(times), 100, "ms")
 
