@@ -39,7 +39,7 @@ pub(crate) struct PartitionWatch {
 #[derive(Debug)]
 struct WatchedSession {
     conditions: FetchConditions,
-    /// The partitions that may have a watch for the session.
+    /// The partitions that have a watch for the session.
     partitions: BTreeSet<TopicIdPartition>,
 }
 
@@ -67,12 +67,29 @@ impl SessionWatches {
         watches.retain(|key, watch| {
             // A watch that was not renewed since the last change may belong to a consumer that is gone.
             if watch.on_change == OnChange::Nothing {
+                if let Some(session) = self.sessions.get_mut(key) {
+                    session.partitions.remove(&id);
+                }
                 return false;
             }
             self.fired.entry(*key).or_default().push((id, watch.clone()));
             watch.on_change = OnChange::Nothing;
             true
         });
+    }
+
+    /// Called with the watches of a partition that is deleted. A session can outlive any number of topics.
+    pub fn forget(&mut self, id: &TopicIdPartition, watches: &BTreeMap<SessionKey, PartitionWatch>) {
+        for key in watches.keys() {
+            if let Some(session) = self.sessions.get_mut(key) {
+                session.partitions.remove(id);
+            }
+        }
+    }
+
+    /// The number of partitions that are watched, summed over all sessions.
+    pub fn count(&self) -> usize {
+        self.sessions.values().map(|session| session.partitions.len()).sum()
     }
 }
 
@@ -100,9 +117,9 @@ impl Shard {
 
     /// The consumer has got the last results of these partitions, so it is likely to want their next records too.
     pub(crate) fn on_session_served(&mut self, key: SessionKey, served: &[(TopicIdPartition, TopicCounts)]) {
-        for (id, counts) in served {
+        self.count_served(served);
+        for (id, _) in served {
             let Some(partition) = self.partitions.get_mut(id) else { continue };
-            partition.counts.add(counts);
             if let Some(watch) = partition.session_watches.get_mut(&key)
                 && watch.on_change == OnChange::Notice
             {

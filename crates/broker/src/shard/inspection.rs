@@ -56,6 +56,11 @@ pub struct PassStatus {
 }
 
 impl Shard {
+    /// How many watches this shard keeps for the fetch sessions of consumers.
+    pub fn session_watch_count(&self) -> usize {
+        self.requests.session_watches.count()
+    }
+
     /// The log of a replica that is not offline.
     pub fn replica_log(&self, id: &TopicIdPartition) -> Option<&Log> {
         let partition = self.partitions.get(id).filter(|partition| !partition.offline)?;

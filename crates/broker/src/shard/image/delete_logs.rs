@@ -29,6 +29,7 @@ impl Shard {
         self.cleaner.forget(id);
         self.untrack_remote(id);
         let Some(partition) = self.partitions.remove(id) else { return };
+        self.requests.session_watches.forget(id, &partition.session_watches);
         self.logs.checkpoints.on_log_removed(partition.log.stored.partition().clone());
         if is_planted(Planted::DeletedDirectoryReused) {
             return;

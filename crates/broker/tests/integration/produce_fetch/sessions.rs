@@ -222,6 +222,23 @@ fn a_waiting_fetch_learns_that_its_idle_topic_is_deleted() {
 }
 
 #[test]
+fn watches_end_with_their_topic_or_their_session() {
+    for deletes_topic in [true, false] {
+        let (mut node, mut consumer) = start(Node::new(3));
+        let count = |node: &Node| node.shards.iter().map(|shard| shard.session_watch_count()).sum::<usize>();
+        assert_eq!(count(&node), PARTITIONS as usize);
+        if deletes_topic {
+            node.delete_topic(consumer.topic_id);
+        } else {
+            consumer.epoch = -1;
+            consumer.send(&mut node, 0);
+        }
+        node.run();
+        assert_eq!(count(&node), 0, "{deletes_topic}");
+    }
+}
+
+#[test]
 fn idle_partitions_report_a_lost_permission() {
     for is_waiting in [true, false] {
         let mut node = Node::with_properties(3, AUTHORIZER);
