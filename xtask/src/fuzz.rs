@@ -1,66 +1,67 @@
-//! `cargo xtask fuzz`: feeds random and mutated bytes to the decoders, using an optimised build and many seeds. The
+//! `cargo xtask fuzz`: feeds random and mutated bytes to the decoders, with many seeds. The
 //! fuzzers are ordinary tests in their crates, and `FUZZ_FIRST` and `FUZZ_SEEDS` tell them which seeds to run.
 
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
 use clap::Args;
 
-use crate::support::shell::root;
+use crate::support::test_program::Target::{self, Library, Test};
+use crate::support::test_program::TestProgram;
 
-/// The package of each fuzzer, and the arguments with which `cargo test` selects it.
-const TARGETS: &[(&str, &[&str])] = &[
-    ("protocol", &["--test", "integration", "robustness::"]),
-    ("text", &["--test", "fuzz"]),
-    ("patterns", &["--test", "patterns", "fuzz::"]),
-    ("settings", &["--test", "fuzz"]),
-    ("settings", &["--lib", "secrets::"]),
-    ("tls", &["--test", "integration", "fuzz::"]),
-    ("sasl", &["--test", "integration", "fuzz::"]),
-    ("records", &["--test", "integration", "fuzz::"]),
-    ("backup", &["--lib", "fuzz_"]),
-    ("storage", &["--test", "integration", "fuzz::"]),
-    ("metadata", &["--test", "integration", "fuzz::"]),
+/// The package of each fuzzer, its test program, and a part of its tests' names.
+const TARGETS: &[(&str, Target<'static>, &str)] = &[
+    ("protocol", Test("integration"), "robustness::"),
+    ("text", Test("fuzz"), ""),
+    ("patterns", Test("patterns"), "fuzz::"),
+    ("settings", Test("fuzz"), ""),
+    ("settings", Library, "secrets::"),
+    ("tls", Test("integration"), "fuzz::"),
+    ("sasl", Test("integration"), "fuzz::"),
+    ("records", Test("integration"), "fuzz::"),
+    ("backup", Library, "fuzz_"),
+    ("storage", Test("integration"), "fuzz::"),
+    ("metadata", Test("integration"), "fuzz::"),
     // A filter matches any part of a name, so this one selects `transaction_fuzz` too.
-    ("coordinator", &["--test", "integration", "fuzz::"]),
-    ("coordinator", &["--test", "integration", "transaction_random::"]),
-    ("coordinator", &["--test", "integration", "consumer_random::"]),
-    ("coordinator", &["--test", "integration", "share_random::"]),
-    ("coordinator", &["--test", "integration", "streams::"]),
-    ("streams-rules", &["--lib"]),
-    ("connect-cluster", &["--lib", "rules::"]),
-    ("connect-transforms", &["--lib", "tests::fuzz::"]),
-    ("connect-mirror", &["--lib", "tests::fuzz::"]),
-    ("streams-dsl", &["--test", "dsl", "fuzz::"]),
-    ("quota", &["--test", "rules"]),
-    ("telemetry", &["--test", "pushes"]),
-    ("mirror-rules", &["--lib", "fuzz"]),
-    ("tiering", &["--lib", "fuzz"]),
-    ("broker", &["--test", "integration", "fuzz::"]),
-    ("quorum", &["--test", "integration", "fuzz::"]),
-    ("server", &["--test", "fuzz"]),
-    ("barnabas-http", &["--lib", "fuzz::"]),
-    ("client", &["--lib", "fuzz::"]),
-    ("streams-state", &["--test", "state", "model::"]),
-    ("streams-topology", &["--test", "topology"]),
-    ("console", &["--lib", "fuzz::"]),
-    ("rest", &["--lib", "fuzz::"]),
-    ("connect-worker", &["--lib"]),
-    ("connect", &["--lib", "fuzz::"]),
-    ("schema-registry", &["--lib", "fuzz::"]),
-    ("connect-local", &["--lib", "fuzz::"]),
-    ("connect-db-connections", &["--lib", "fuzz::"]),
-    ("connect-cdc", &["--lib", "fuzz::"]),
-    ("connect-postgres", &["--lib", "fuzz::"]),
-    ("connect-mysql", &["--lib", "fuzz::"]),
-    ("connect-jdbc", &["--lib", "fuzz::"]),
-    ("object-stores", &["--lib", "fuzz::"]),
-    ("connect-objects", &["--lib", "fuzz::"]),
-    ("connect-web", &["--lib", "fuzz::"]),
-    ("connect-messaging", &["--lib", "fuzz::"]),
-    ("connect-converters", &["--test", "converters", "fuzz::"]),
-    ("schemas", &["--test", "schemas", "fuzz::"]),
+    ("coordinator", Test("integration"), "fuzz::"),
+    ("coordinator", Test("integration"), "transaction_random::"),
+    ("coordinator", Test("integration"), "consumer_random::"),
+    ("coordinator", Test("integration"), "share_random::"),
+    ("coordinator", Test("integration"), "streams::"),
+    ("streams-rules", Library, ""),
+    ("connect-cluster", Library, "rules::"),
+    ("connect-transforms", Library, "tests::fuzz::"),
+    ("connect-mirror", Library, "tests::fuzz::"),
+    ("streams-dsl", Test("dsl"), "fuzz::"),
+    ("quota", Test("rules"), ""),
+    ("telemetry", Test("pushes"), ""),
+    ("mirror-rules", Library, "fuzz"),
+    ("tiering", Library, "fuzz"),
+    ("broker", Test("integration"), "fuzz::"),
+    ("quorum", Test("integration"), "fuzz::"),
+    ("server", Test("fuzz"), ""),
+    ("barnabas-http", Library, "fuzz::"),
+    ("client", Library, "fuzz::"),
+    ("streams-state", Test("state"), "model::"),
+    ("streams-topology", Test("topology"), ""),
+    ("console", Library, "fuzz::"),
+    ("rest", Library, "fuzz::"),
+    ("connect-worker", Library, ""),
+    ("connect", Library, "fuzz::"),
+    ("schema-registry", Library, "fuzz::"),
+    ("connect-local", Library, "fuzz::"),
+    ("connect-db-connections", Library, "fuzz::"),
+    ("connect-cdc", Library, "fuzz::"),
+    ("connect-postgres", Library, "fuzz::"),
+    ("connect-mysql", Library, "fuzz::"),
+    ("connect-jdbc", Library, "fuzz::"),
+    ("object-stores", Library, "fuzz::"),
+    ("connect-objects", Library, "fuzz::"),
+    ("connect-web", Library, "fuzz::"),
+    ("connect-messaging", Library, "fuzz::"),
+    ("connect-converters", Test("converters"), "fuzz::"),
+    ("schemas", Test("schemas"), "fuzz::"),
 ];
 
 /// The number of seeds to run between checks of the time limit.
@@ -80,30 +81,25 @@ pub struct Fuzz {
     /// Run each fuzzer for this many seconds instead of a fixed number of seeds
     #[arg(long)]
     seconds: Option<u64>,
+    /// Use an optimized build, which has no overflow checks and takes minutes to build for each package
+    #[arg(long)]
+    optimized: bool,
 }
 
 impl Fuzz {
     pub fn run(self) -> Result<()> {
         let wanted = |package: &str| self.package.as_deref().is_none_or(|only| only == package);
-        if !TARGETS.iter().any(|(package, _)| wanted(package)) {
+        if !TARGETS.iter().any(|(package, ..)| wanted(package)) {
             bail!("{} has no fuzzer", self.package.as_deref().unwrap_or_default());
         }
-        for (package, tests) in TARGETS.iter().filter(|(package, _)| wanted(package)) {
-            self.target(package, tests)?;
+        for &(package, target, filter) in TARGETS.iter().filter(|(package, ..)| wanted(package)) {
+            let build = if self.optimized { TestProgram::build_optimized } else { TestProgram::build };
+            self.fuzz(package, build(package, target)?.command(filter)?.arg("--quiet"))?;
         }
         Ok(())
     }
 
-    fn target(&self, package: &str, tests: &[&str]) -> Result<()> {
-        // Listing builds the tests, so that building does not count towards the time limit.
-        let list = cargo_test(package, tests).args(["--", "--list"]).stderr(Stdio::inherit()).output()?;
-        if !list.status.success() {
-            bail!("the tests of {package} do not build");
-        }
-        // `cargo test` succeeds if its filter matches nothing, for example after a module was renamed.
-        if !String::from_utf8_lossy(&list.stdout).lines().any(|line| line.ends_with(": test")) {
-            bail!("`{}` selects no test of {package}", tests.join(" "));
-        }
+    fn fuzz(&self, package: &str, tests: &mut Command) -> Result<()> {
         let (start, limit) = (Instant::now(), self.seconds.map(Duration::from_secs));
         let mut seed = self.first;
         let more = |seed: u64| match limit {
@@ -113,10 +109,8 @@ impl Fuzz {
         while more(seed) {
             let left = self.first.saturating_add(self.seeds).saturating_sub(seed);
             let count = if limit.is_some() { ROUND } else { ROUND.min(left) };
-            let status = cargo_test(package, tests)
-                .env("FUZZ_FIRST", seed.to_string())
-                .env("FUZZ_SEEDS", count.to_string())
-                .status()?;
+            let status =
+                tests.env("FUZZ_FIRST", seed.to_string()).env("FUZZ_SEEDS", count.to_string()).status()?;
             if !status.success() {
                 bail!(
                     "a test of {package} failed; repeat it with: \
@@ -128,10 +122,4 @@ impl Fuzz {
         println!("{package}: seeds {} to {} in {:.0?}", self.first, seed.saturating_sub(1), start.elapsed());
         Ok(())
     }
-}
-
-fn cargo_test(package: &str, tests: &[&str]) -> Command {
-    let mut command = Command::new(crate::support::shell::cargo_program());
-    command.args(["test", "--quiet", "--profile", "sim", "-p", package]).args(tests).current_dir(root());
-    command
 }

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Signal, set_parent_process_death_signal, setpriority_process};
 
-use crate::support::shell::{cargo_program, root};
+use crate::support::shell::{cargo_program, root, workspace_variables};
 
 const LOWEST_PRIORITY: i32 = 19;
 
@@ -24,14 +24,9 @@ pub struct Runner {
 }
 
 impl Runner {
-    /// A runner for builds of the whole workspace. Unless the environment asks for them, these have neither debug info
-    /// nor incremental caches, which would take minutes and many GiB.
+    /// A runner for builds of the whole workspace.
     pub fn for_workspace() -> Runner {
-        let mut runner = Runner::default();
-        for name in ["CARGO_INCREMENTAL", "CARGO_PROFILE_DEV_DEBUG"] {
-            runner.set_variable(name, std::env::var_os(name).unwrap_or("0".into()));
-        }
-        runner
+        Runner { variables: workspace_variables().into(), ..Runner::default() }
     }
 
     /// A runner whose commands get only the processor time that other programs leave.

@@ -11,8 +11,9 @@ use testkit::free_port;
 
 use crate::support::install::{self, quietly};
 use crate::support::process::Process;
-use crate::support::shell::{cargo_program, root};
+use crate::support::shell::root;
 use crate::support::subject::{self, Kind, Settings, Subject};
+use crate::support::test_program::{Target, TestProgram};
 
 const TABLE: &str = "crates/connect/testdata/rest.txt";
 const PROGRAMS: &str = "compat/connect";
@@ -52,12 +53,10 @@ impl Connect {
         drop(ours);
 
         let kafka = broker(Kind::Kafka, &folder)?;
-        let mut test = Command::new(cargo_program());
-        test.args(["test", "--package", "connect", "--test", "worker", "interop::"]).current_dir(root());
+        let mut test = TestProgram::build("connect", Target::Test("worker"))?.command("interop::")?;
         test.env("CONNECT_TEST_TABLE", &table).env("CONNECT_TEST_BOOTSTRAP", kafka.settings.bootstrap());
         ensure!(test.status()?.success(), "our worker does not answer as Kafka's does");
-        let mut test = Command::new(cargo_program());
-        test.args(["test", "--package", "connect-worker", "--test", "worker"]).current_dir(root());
+        let mut test = TestProgram::build("connect-worker", Target::Test("worker"))?.command("")?;
         test.env("CONNECT_TEST_BOOTSTRAP", kafka.settings.bootstrap());
         ensure!(test.status()?.success(), "tasks fail on Apache Kafka");
         drive_with_client(&python, &kafka, &folder)?;

@@ -1,15 +1,14 @@
 //! `cargo xtask interop console`: runs the tests of the console's API against two brokers of Apache Kafka.
 
 use std::fs;
-use std::process::Command;
 
 use anyhow::{Result, ensure};
 
 use crate::support::quorum_nodes::{Nodes, Voters};
-use crate::support::shell::{cargo, root};
+use crate::support::shell::root;
 use crate::support::subject::{self, Kind};
+use crate::support::test_program::{Target, TestProgram};
 
-const TESTS: [&str; 5] = ["test", "--package", "console", "--test", "api"];
 const PROPERTIES: &[(&str, &str)] = &[
     ("group.initial.rebalance.delay.ms", "0"),
     ("group.streams.initial.rebalance.delay.ms", "0"),
@@ -24,7 +23,7 @@ const PROPERTIES: &[(&str, &str)] = &[
 
 pub fn run() -> Result<()> {
     subject::build(Kind::Barnabas)?;
-    cargo(&[&TESTS[..], &["--no-run"]].concat())?;
+    let mut tests = TestProgram::build("console", Target::Test("api"))?.command("cluster::")?;
     let folder = root().join("target/interop-console");
     if folder.exists() {
         fs::remove_dir_all(&folder)?;
@@ -34,9 +33,8 @@ pub fn run() -> Result<()> {
     nodes.add_broker(&folder.join("2"))?;
     let servers = nodes.bootstrap(None);
     nodes.until("two brokers", |nodes| Ok((nodes.brokers(&servers)? == 2).then_some(())))?;
-    let mut tests = Command::new(crate::support::shell::cargo_program());
-    tests.args(TESTS).args(["cluster::"]).env("CONSOLE_TEST_BOOTSTRAP", &servers);
-    ensure!(tests.current_dir(root()).status()?.success(), "the console's API fails on Apache Kafka");
+    tests.env("CONSOLE_TEST_BOOTSTRAP", &servers);
+    ensure!(tests.status()?.success(), "the console's API fails on Apache Kafka");
     println!("interop console: the console's API works on Apache Kafka");
     Ok(())
 }

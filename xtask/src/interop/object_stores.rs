@@ -13,7 +13,8 @@ use crate::support::install::{self, quietly};
 use crate::support::launch;
 use crate::support::process::Process;
 use crate::support::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
-use crate::support::shell::{cargo_program, root};
+use crate::support::shell::root;
+use crate::support::test_program::{Target, TestProgram};
 
 const READY_TIMEOUT: Duration = Duration::from_secs(300);
 const ALL_TESTS: &[&str] = &["it_keeps_the_contract", "it_takes_parts", "it_honours_conditions"];
@@ -169,20 +170,11 @@ fn signed_put(url: &str) -> Command {
 
 /// Each line of `mistakes` has a wrong setting, a space, and a part of the error that it must cause.
 fn test(settings: &str, tests: &[&str], mistakes: &str) -> Result<()> {
-    let mut command = Command::new(cargo_program());
-    command.args([
-        "test",
-        "--quiet",
-        "--package",
-        "object-stores",
-        "--test",
-        "servers",
-        "--",
-        "--test-threads=1",
-    ]);
+    let mut command = TestProgram::build("object-stores", Target::Test("servers"))?.command("")?;
+    command.arg("--test-threads=1");
     command.args(tests).args((!mistakes.is_empty()).then_some("a_wrong_setting_is_named"));
     command.env("BARNABAS_TEST_STORE", settings).env("BARNABAS_TEST_STORE_MISTAKES", mistakes);
-    let output = quietly(command.current_dir(root()))?;
+    let output = quietly(&mut command)?;
     let count = tests.len() + usize::from(!mistakes.is_empty());
     ensure!(output.contains(&format!(" {count} passed")), "not all tests have run:\n{output}");
     println!("    {count} passed: {}", settings.split(' ').take(2).collect::<Vec<_>>().join(" "));

@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 
 use crate::support::install;
-use crate::support::shell::{cargo, root};
+use crate::support::shell::{build_as_tests, cargo, root};
 use crate::support::subject::{self, Kind, Settings};
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -86,7 +86,7 @@ fn other_clients() -> Result<Vec<String>> {
 }
 
 fn serdes_example() -> Result<String> {
-    cargo(&["build", "--quiet", "--package", "barnabas-serdes", "--example", "exchange"])?;
+    cargo(&build_as_tests("exchange"))?;
     Ok(root().join("target/debug/examples/exchange").display().to_string())
 }
 

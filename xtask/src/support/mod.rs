@@ -13,5 +13,6 @@ pub mod quorum_nodes;
 pub mod s3;
 pub mod shell;
 pub mod subject;
+pub mod test_program;
 pub mod topic;
 pub mod tree;
