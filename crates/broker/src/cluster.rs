@@ -235,7 +235,7 @@ impl Cluster {
     pub fn missing_partition_error(&self, id: &TopicIdPartition) -> ErrorCode {
         match self.owner(id) {
             Ok(_) => ErrorCode::KafkaStorageError,
-            Err(error) => error,
+            Err(error) => deleted_meanwhile(error),
         }
     }
 
@@ -371,4 +371,10 @@ impl Cluster {
             _ => self.image.features.get(name).copied(),
         }
     }
+}
+
+/// The error for a topic that was deleted after a request had found it. The request may have named the topic, and its
+/// client may then not know UNKNOWN_TOPIC_ID.
+pub(crate) fn deleted_meanwhile(error: ErrorCode) -> ErrorCode {
+    if error == ErrorCode::UnknownTopicId { ErrorCode::UnknownTopicOrPartition } else { error }
 }

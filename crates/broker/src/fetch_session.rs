@@ -105,10 +105,6 @@ impl Session {
     }
 
     fn update(&mut self, wanted: Vec<PartitionFetch>, forgotten: &[(TopicKey, i32)]) {
-        let forgotten = if is_planted(Planted::ForgottenPartitionFetched) { &[] } else { forgotten };
-        for key in forgotten {
-            self.partitions.remove(key);
-        }
         for item in wanted {
             let Some(cached) = self.partitions.get_mut(&key_of(&item)) else {
                 self.insert(item, -1, -1);
@@ -120,6 +116,10 @@ impl Session {
                 cached.item = PartitionFetch { topic: cached.item.topic.clone(), ..item };
                 cached.progress = Progress::Due;
             }
+        }
+        let forgotten = if is_planted(Planted::ForgottenPartitionFetched) { &[] } else { forgotten };
+        for key in forgotten {
+            self.partitions.remove(key);
         }
     }
 
@@ -539,7 +539,8 @@ mod tests {
         let id = create(&mut sessions, 0, 1);
         let request = SessionRequest { session: id, epoch: 1, ..FULL };
         let forgotten = [(item(0, 0).topic, 0)];
-        let (kind, items) = sessions.begin(at(0), request, vec![], &forgotten).unwrap();
+        // As in Kafka, a partition that is both listed and forgotten leaves the session.
+        let (kind, items) = sessions.begin(at(0), request, vec![item(0, 1)], &forgotten).unwrap();
         assert_eq!((kind, items.len(), sessions.len()), (FetchKind::Sessionless, 0, 0));
     }
 

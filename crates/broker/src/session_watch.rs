@@ -149,7 +149,10 @@ impl Shard {
                 if on_change == OnChange::Records {
                     let read = self.read_partition(turn, &id, &item, &conditions, &mut budget);
                     self.watch_for_session(key, &id, &item, &read);
-                    outcome = Some(read);
+                    // The budget may have gone to a partition that the session has forgotten. The fetch then reads again.
+                    let end = read.end_offset(&item, &conditions);
+                    let lacks_records = read.size == 0 && end.is_some_and(|end| end > item.fetch_offset);
+                    outcome = (!lacks_records).then_some(read);
                 }
                 changes.push(SessionChange { id, item, outcome, read_at_us: turn.now.monotonic_us });
             }

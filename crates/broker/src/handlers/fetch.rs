@@ -14,6 +14,7 @@ use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, 
 use protocol::{ErrorCode, Records, Response};
 use types::TopicIdPartition;
 
+use crate::cluster::deleted_meanwhile;
 use crate::fetch_session::{Answered, FetchKind, SessionRequest};
 use crate::handlers::{replica_fetch, session_fetch};
 use crate::partition_read::{ReadBudget, ServedElsewhere};
@@ -207,7 +208,9 @@ pub(super) fn authorize(
         _ if conditions.is_from_replica() => shard
             .authorize(call, Operation::ClusterAction, Resource::Cluster)
             .map_err(|_| ErrorCode::TopicAuthorizationFailed),
-        Ok((id, _)) => shard.authorize_topic_id(call, Operation::Read, id.topic_id),
+        Ok((id, _)) => {
+            shard.authorize_topic_id(call, Operation::Read, id.topic_id).map_err(deleted_meanwhile)
+        }
         Err(_) => shard.authorize_topic(call, Operation::Read, item.topic.id, &item.topic.name),
     }
 }

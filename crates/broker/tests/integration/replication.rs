@@ -511,6 +511,37 @@ fn consumers_are_sent_to_the_replica_in_their_rack() {
     assert_eq!(texts(values(&data.records.bytes().unwrap())), "a b");
 }
 
+/// The partition itself does not change, so only the session's periodic read of all partitions can notice.
+#[test]
+fn an_idle_session_learns_of_a_replica_in_its_rack() {
+    let settings = Settings { replica_selector_rack_aware: true, ..Settings::default() };
+    let mut cluster = Cluster::with(3, 1, settings, true);
+    cluster.create_topic("t", &[1, 2, 3], &[]);
+    cluster.pass(600);
+    cluster.fence(2, true);
+    let client = cluster.connect(1, 0);
+    let mut request = FetchRequest {
+        rack_id: "rack-2".into(),
+        session_epoch: 0,
+        max_wait_ms: 100,
+        min_bytes: 1,
+        ..fetch_request(0, -1)
+    };
+    let mut is_redirected = |cluster: &mut Cluster| {
+        cluster.send(client, 12, request.clone());
+        cluster.pass(100);
+        let Some(Response::Fetch(response)) = cluster.take_reply(client) else { panic!() };
+        assert_eq!(response.error_code, 0);
+        request.session_id = response.session_id;
+        request.session_epoch += 1;
+        request.topics.clear();
+        response.responses.iter().any(|topic| topic.partitions[0].preferred_read_replica == 2)
+    };
+    assert!(!(0..3).any(|_| is_redirected(&mut cluster)));
+    cluster.fence(2, false);
+    assert!((0..6).any(|_| is_redirected(&mut cluster)));
+}
+
 fn commit(cluster: &mut Cluster, connection: ConnectionId, offset: i64) -> ErrorCode {
     let request = OffsetCommitRequest {
         group_id: "g".into(),

@@ -207,18 +207,38 @@ fn check_acknowledged_records_are_seen(max_wait_ms: i32) {
     assert_eq!(consumer.offsets[partition as usize], 2, "{max_wait_ms} ms");
 }
 
+/// Not with UNKNOWN_TOPIC_ID, which clients that fetch by name do not know.
 #[test]
 fn a_waiting_fetch_learns_that_its_idle_topic_is_deleted() {
-    for shards in [1, 3] {
-        let (mut node, mut consumer) = start(Node::new(shards));
+    for (shards, has_authorizer) in [(1, false), (3, false), (3, true)] {
+        let mut node = Node::with_properties(shards, if has_authorizer { AUTHORIZER } else { &[] });
+        allow_all_except(&mut node, &[]);
+        let (mut node, mut consumer) = start(node);
         consumer.catch_up(&mut node);
         node.delete_topic(consumer.topic_id);
-        let errors = errors(&consumer.receive(&mut node).expect("woken"));
-        assert!(
-            !errors.is_empty() && errors.iter().all(|error| *error == ErrorCode::UnknownTopicId),
-            "{errors:?}"
-        );
+        let mut errors = errors(&consumer.receive(&mut node).expect("woken"));
+        errors.dedup();
+        assert_eq!(errors, [ErrorCode::UnknownTopicOrPartition]);
     }
+}
+
+#[test]
+fn records_of_a_forgotten_partition_do_not_delay_those_of_another() {
+    let (mut node, mut consumer) = start(Node::new(2));
+    let topic_id = consumer.topic_id;
+    let mut elsewhere = (0..PARTITIONS)
+        .filter(|&partition| broker::shard_of(&TopicIdPartition { topic_id, partition }, 2) == ShardId(1));
+    let (forgotten, wanted) = (elsewhere.next().unwrap(), elsewhere.next().unwrap());
+    consumer.max_bytes = 1000;
+    consumer.send(&mut node, 1);
+    node.pass(1);
+    consumer.receive(&mut node).unwrap();
+    consumer.paused = Some(forgotten);
+    consumer.catch_up(&mut node);
+    let writer = node.connect(1);
+    produce(&mut node, writer, "t", vec![(forgotten, batch(&[&"a".repeat(2000)])), (wanted, batch(&["b"]))]);
+    consumer.receive(&mut node).expect("woken");
+    assert_eq!(consumer.offsets[wanted as usize], 1);
 }
 
 #[test]
