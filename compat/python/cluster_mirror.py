@@ -289,8 +289,8 @@ def restart_source(source: Cluster, options: argparse.Namespace) -> None:
     # A broker cannot register while ZooKeeper has the session of its last process.
     time.sleep(12 if options.zookeeper else 0)
     source.start("node")
-    # A kill can undo the deletion.
-    until("source", lambda: trim(source) and len(source.read("trimmed")) == 63)
+    # A kill can undo the deletions. Like Kafka's, the tool succeeds even if one partition is not ready.
+    until("source", lambda: trim(source) and len(source.read("trimmed")) == 63 and not source.read("emptied"))
 
 
 def disturb(source: Cluster, destination: Cluster, options: argparse.Namespace) -> None:
