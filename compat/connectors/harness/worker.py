@@ -96,7 +96,7 @@ class Worker(Service):
     def jobs(self, name: str) -> list[Any]:
         """The status of the connector and of each task."""
         status, answer = self.send("GET", f"/connectors/{name}/status")
-        return [answer["connector"], *answer["tasks"]] if status == 200 else []
+        return [answer["connector"] | answer.get("connector_health", {}), *answer["tasks"]] if status == 200 else []
 
     def failure(self, name: str) -> str:
         """Waits until the connector or a task fails. Returns its message."""

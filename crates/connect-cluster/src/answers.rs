@@ -109,6 +109,7 @@ fn time_text(ms: i64) -> String {
 
 /// The states of a connector and its tasks.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[serde(into = "StatusBody")]
 pub struct ConnectorStatus {
     /// The name of the connector.
     pub name: String,
@@ -117,8 +118,41 @@ pub struct ConnectorStatus {
     /// The tasks, by number.
     pub tasks: Vec<InstanceStatus>,
     /// `None` if this worker does not have the connector's class.
-    #[serde(rename = "type", serialize_with = "type_or_unknown")]
     pub kind: Option<ConnectorType>,
+}
+
+/// Some clients read `connector` as a map of strings, so the other values stand beside it.
+#[derive(Serialize)]
+struct StatusBody {
+    name: String,
+    connector: InstanceStatus,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    connector_health: Option<ConnectorHealth>,
+    tasks: Vec<InstanceStatus>,
+    #[serde(rename = "type", serialize_with = "type_or_unknown")]
+    kind: Option<ConnectorType>,
+}
+
+#[derive(Default, PartialEq, Serialize)]
+struct ConnectorHealth {
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    permanent: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    retrying: Option<RetryStatus>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+}
+
+impl From<ConnectorStatus> for StatusBody {
+    fn from(ConnectorStatus { name, mut connector, tasks, kind }: ConnectorStatus) -> StatusBody {
+        let health = ConnectorHealth {
+            permanent: std::mem::take(&mut connector.permanent),
+            retrying: connector.retrying.take(),
+            warnings: std::mem::take(&mut connector.warnings),
+        };
+        let connector_health = (health != ConnectorHealth::default()).then_some(health);
+        StatusBody { name, connector, connector_health, tasks, kind }
+    }
 }
 
 /// Whether the worker can handle requests.

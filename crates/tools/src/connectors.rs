@@ -130,18 +130,25 @@ fn warn(response: &Value) {
     }
 }
 
+/// The status of the connector itself, with the same fields as that of a task.
+fn own_status(status: &Value) -> Value {
+    let parts = [&status["connector"], &status["connector_health"]];
+    Value::Object(parts.into_iter().filter_map(Value::as_object).flat_map(Clone::clone).collect())
+}
+
 fn list(worker: &Worker, as_json: bool) -> Result<(), ToolExit> {
     let all = worker.call("GET", "/connectors?expand=status", None)?;
     let mut rows = Vec::new();
     for (name, connector) in all.as_object().into_iter().flatten() {
         let status = &connector["status"];
         let tasks = status["tasks"].as_array().map_or(&[][..], Vec::as_slice);
-        let parts = || tasks.iter().chain([&status["connector"]]);
+        let own = own_status(status);
+        let parts = || tasks.iter().chain([&own]);
         rows.push(json!({
             "name": name,
             "type": status["type"],
-            "state": state(&status["connector"], tasks),
-            "connector_state": status["connector"]["state"],
+            "state": state(&own, tasks),
+            "connector_state": own["state"],
             "tasks": tasks.len(),
             "failed_tasks": tasks.iter().filter(|task| task["state"] == "FAILED").count(),
             "retrying": parts().filter(|part| part["retrying"].is_object()).count(),
@@ -170,7 +177,8 @@ fn describe(status: &Value) {
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
     let tasks = status["tasks"].as_array().into_iter().flatten();
     let tasks = tasks.map(|task| (format!("Task {}", task["id"]), task));
-    for (title, part) in [("Connector".to_owned(), &status["connector"])].into_iter().chain(tasks) {
+    let own = own_status(status);
+    for (title, part) in [("Connector".to_owned(), &own)].into_iter().chain(tasks) {
         say!("{title}: {} on {}", text(&part["state"]), text(&part["worker_id"]));
         for line in text(&part["trace"]).lines() {
             say!("  {line}");
@@ -202,7 +210,8 @@ fn creation(parsed: &Parsed, name: &str) -> Result<Value, ToolExit> {
     }
     // The output of `describe --json` and of `GET /connectors/NAME` has these too, which Kafka refuses here.
     if let Some(members) = body.as_object_mut() {
-        members.retain(|name, _| !["connector", "tasks", "type"].contains(&name.as_str()));
+        members
+            .retain(|name, _| !["connector", "connector_health", "tasks", "type"].contains(&name.as_str()));
     }
     for (key, value) in configs(parsed)? {
         body["config"][key] = value.into();

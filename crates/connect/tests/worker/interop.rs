@@ -9,7 +9,7 @@ use crate::support::{Answer, Worker, properties, wait_until};
 /// Fields whose values differ from run to run, or between the two programs.
 const VARYING: [&str; 4] = ["commit", "kafka_cluster_id", "last_modified", "trace"];
 /// Fields that Kafka does not have.
-const ADDED: [&str; 4] = ["last_progress", "permanent", "retrying", "warnings"];
+const ADDED: [&str; 5] = ["connector_health", "last_progress", "permanent", "retrying", "warnings"];
 
 #[test]
 fn the_answers_are_those_of_kafka() {

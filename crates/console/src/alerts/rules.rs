@@ -389,7 +389,7 @@ mod tests {
             "a-own": status("FAILED", "RUNNING"),
             "a-restart": status("RUNNING", "RESTARTING"),
             "a-task": status("RUNNING", "FAILED"),
-            "a-idle": {"connector": {"state": "RUNNING", "warnings": ["w"]}},
+            "a-idle": {"connector": {"state": "RUNNING"}, "connector_health": {"warnings": ["w"]}},
             "a-kept": {"connector": {"state": "RUNNING"}, "tasks": [{"state": "UNASSIGNED", "permanent": true}]},
             "a-paused": {"connector": {"state": "PAUSED"}},
             "a-retry": {

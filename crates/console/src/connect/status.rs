@@ -61,13 +61,37 @@ impl Condition {
 }
 
 #[derive(Clone, Debug, Deserialize)]
+#[serde(from = "StatusBody")]
 pub struct Status {
     pub connector: Part,
-    #[serde(default)]
     pub tasks: Vec<Part>,
     /// A task that is still starting has a config, but no status.
-    #[serde(skip)]
     pub configured_tasks: usize,
+}
+
+#[derive(Deserialize)]
+struct StatusBody {
+    connector: Part,
+    #[serde(default)]
+    connector_health: ConnectorHealth,
+    #[serde(default)]
+    tasks: Vec<Part>,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct ConnectorHealth {
+    permanent: bool,
+    retrying: Option<Retrying>,
+    warnings: Vec<String>,
+}
+
+impl From<StatusBody> for Status {
+    fn from(body: StatusBody) -> Status {
+        let ConnectorHealth { permanent, retrying, warnings } = body.connector_health;
+        let connector = Part { permanent, retrying, warnings, ..body.connector };
+        Status { connector, tasks: body.tasks, configured_tasks: 0 }
+    }
 }
 
 impl Default for Status {

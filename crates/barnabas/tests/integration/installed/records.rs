@@ -234,6 +234,11 @@ fn a_connector_is_created_changed_and_deleted() {
     );
     assert_eq!(run(&user, 0, "barnabas consume a --follow --max 1", ""), "tea\n");
     run(&user, 0, "barnabas connectors update c --config topic=b topik=b", "topik");
+    wait_until(|| run(&user, 0, "barnabas connectors describe c", "").contains("Warning: The key \"topik\""));
+    // Some clients read a connector's own status as a map of strings.
+    let status = run(&user, 0, "barnabas connectors describe c --json", "");
+    let status: serde_json::Value = serde_json::from_str(&status).unwrap();
+    assert!(status["connector"].as_object().unwrap().values().all(|value| value.is_string()), "{status}");
     run(&user, 0, "barnabas connectors update c --delete-config topek", "has no key topek");
     run(&user, 0, "barnabas connectors pause c", "");
     wait_until(|| run(&user, 0, "barnabas connectors list", "").contains("PAUSED"));
