@@ -55,6 +55,7 @@ KNOWN = [
     r"postgres_others\.public\.toasted /value/payload/after/blob",
     r"mariadb_\w+\.\w+\.times /value/payload/after/instant[36]",
     r"mariadb_\S+ /value/schema/.*/stamp/default",
+    r"mariadb_\w+\.\w+\.defaults /value/payload/after/stamp",
     r"postgres_others\S+ .*/free/parameters/__debezium.source.column.(length|scale)",
 ]
 

@@ -231,6 +231,9 @@ def test_a_wrong_password_is_told(kafka, worker, server, base, name):
 @pytest.mark.full
 def test_the_connection_test_reaches_the_server(worker, server, base):
     config = base | CONFLUENT
-    assert not worker.connection_failure(config)
-    if server.product == "elasticsearch":
+    if server.product == "opensearch":
+        assert not worker.connection_failure(config)
+    else:
+        # The archive for tests lacks the module that serves `GET /`, but checks the login first.
+        assert "405" in worker.connection_failure(config)
         assert "401" in worker.connection_failure(config | {"connection.password": "wrong-one"})

@@ -4,6 +4,7 @@ import base64
 import contextlib
 import http.server
 import json
+import os
 import signal
 import socket
 import socketserver
@@ -53,6 +54,8 @@ def test_a_source_does_not_read_far_ahead_of_a_silent_broker(name, folder):
         worker.put(name, {"connector.class": "FileStreamSource", "file": source, "topic": name, "batch.size": 100})
         kafka.records(name, 1)
         kafka.nodes[0].process.send_signal(signal.SIGSTOP)
+        # On a busy machine, its threads can run on for a while.
+        os.waitid(os.P_PID, kafka.nodes[0].process.pid, os.WSTOPPED)
         with source.open("a") as file:
             file.write(("x" * 1000 + "\n") * 3000)
         until("a full queue", lambda: count("records_in") > 700)
