@@ -13,7 +13,6 @@ use super::rust_streams::{Protocol, prepare_group, start_workload};
 use crate::support::program::{Program, java};
 use crate::support::topic::Topic;
 
-const DRIVER: &str = "org.apache.kafka.streams.tests.StreamsSmokeTest";
 const TOPICS: &str =
     "data echo min min-raw min-suppressed max dif sum cnt avg tagg sws-raw sws-suppressed fk";
 const PARTITIONS: usize = 3;
@@ -28,10 +27,8 @@ pub fn check(run: &mut Run, binary: &Path, protocol: Protocol) -> Result<String>
     for name in TOPICS.split(' ') {
         Topic::create(&run.bootstrap, name, PARTITIONS, &[FUTURE_TIMES])?;
     }
-    let file = run.folder.join("driver.properties");
-    fs::write(&file, format!("bootstrap.servers={}\nprocessing.guarantee=exactly_once_v2\n", run.bootstrap))?;
-    let mut command = java("streams-smoke", DRIVER, &run.folder)?;
-    command.arg(file).arg("run");
+    let mut command = java("streams-smoke", "SmokeDriver", &run.folder)?;
+    command.arg(&run.bootstrap);
     wait_if_midnight_is_near()?;
 
     let own = format!(

@@ -45,6 +45,8 @@ fn play(scenario: &mut Scenario, reader: &Program) -> Result<u64> {
     let leaving = stayers.pop().context("no members are left")?;
     scenario.leave(leaving)?;
     scenario.until_each_partition_moves(&mut stayers, "after leaving")?;
+    // kafka-go commits a partition's last records even after it has lost it. Later records let the new owner commit last.
+    std::thread::sleep(std::time::Duration::from_secs(1));
 
     flow.end();
     let sent = scenario.sent(&flow)?;
