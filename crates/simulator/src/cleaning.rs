@@ -2,11 +2,12 @@
 
 use actor::event::Event;
 use broker::PassStatus;
-use platform::Random;
+use platform::{FileSystem, Random};
 use records::Batches;
 use storage::Cleaning;
 use types::TopicIdPartition;
 
+use crate::audit::segments;
 use crate::clients::{KeyedConsumer, KeyedOperator, KeyedProducer, KeyedRetries, KeyedTransactions, Program};
 use crate::faults::Fault;
 use crate::invariants::cleaner_passes::Pass;
@@ -239,22 +240,31 @@ impl World {
         let next_base = log.segments.get(1).map_or(i64::MAX, |segment| segment.base_offset);
         let first = log.batches.iter().filter(|batch| batch.base_offset < next_base);
         let end = first.clone().map(|batch| batch.next_offset).max().unwrap_or(0);
-        // A segment of emptied batches expires by the time of its file, which the clock's faults may have put ahead.
+        let is_due = self.model.compaction.config.deletes
+            && self.model.fault_periods.is_healthy(machine, since)
+            && self.model.committed_ends.since(machine, *id, since) >= end;
         let is_emptied = log
             .segments
             .first()
             .is_some_and(|segment| segment.bytes == first.clone().count() * records::HEADER_SIZE);
-        let is_due = self.model.compaction.config.deletes
-            && !is_emptied
-            && self.model.fault_periods.is_healthy(machine, since)
-            && self.model.committed_ends.since(machine, *id, since) >= end;
-        match first.map(|batch| batch.max_timestamp).max() {
+        let mut newest_ms = first.map(|batch| batch.max_timestamp).max();
+        if is_emptied {
+            // Such a segment expires by the time of its file, which the clock's faults may have put ahead.
+            newest_ms = newest_ms.and(self.first_segment_modified_ms(machine, id));
+        }
+        match newest_ms {
             Some(newest_ms) if is_due => {
                 let segment = FirstSegment { newest_ms, retention_ms: RETENTION_MS };
                 retention::check(&segment, self.time(machine).wall_ms, checked_ms)
             }
             _ => Ok(()),
         }
+    }
+
+    fn first_segment_modified_ms(&self, machine: MachineIndex, id: &TopicIdPartition) -> Option<i64> {
+        let files = self.files(machine);
+        let segments = segments(files, self.replica_log(machine, id)?.directory())?;
+        files.modified_ms(&segments.first()?.path).ok()
     }
 
     fn report_compacted(&mut self, machine: MachineIndex, found: Result<(), String>) {
