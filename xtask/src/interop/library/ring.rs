@@ -40,6 +40,7 @@ pub fn check(folder: &Path) -> Result<()> {
     let controller = format!("127.0.0.1:{}", free_port());
     let broker = settings
         .property("listeners", format!("PLAINTEXT://{plaintext},SSL://{secure},CONTROLLER://{controller}"))
+        .property("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,SSL:SSL,CONTROLLER:PLAINTEXT")
         .property("controller.quorum.bootstrap.servers", controller)
         .property("ssl.keystore.type", "PEM")
         .property("ssl.keystore.location", credentials.path("node.pem"))
