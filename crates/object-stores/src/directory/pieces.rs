@@ -21,7 +21,7 @@ pub struct PieceWriter<'a> {
 
 impl PieceWriter<'_> {
     pub fn new(file: &File, size: u64) -> PieceWriter<'_> {
-        let is_direct = size >= PIECE_BYTES as u64 && fcntl_setfl(file, OFlags::DIRECT).is_ok();
+        let is_direct = size >= PIECE_BYTES as u64 && try_direct(file);
         let buffer = vec![0; size.min(PIECE_BYTES as u64) as usize + ALIGNMENT];
         PieceWriter { file, size, buffer, is_direct }
     }
@@ -45,4 +45,14 @@ impl PieceWriter<'_> {
             outcome => outcome,
         }
     }
+}
+
+#[cfg(target_os = "linux")]
+fn try_direct(file: &File) -> bool {
+    fcntl_setfl(file, OFlags::DIRECT).is_ok()
+}
+
+#[cfg(not(target_os = "linux"))]
+fn try_direct(_: &File) -> bool {
+    false
 }
