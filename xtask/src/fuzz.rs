@@ -112,9 +112,10 @@ impl Fuzz {
             let status =
                 tests.env("FUZZ_FIRST", seed.to_string()).env("FUZZ_SEEDS", count.to_string()).status()?;
             if !status.success() {
+                let build = if self.optimized { " --optimized" } else { "" };
                 bail!(
                     "a test of {package} failed; repeat it with: \
-                     cargo xtask fuzz --package {package} --first {seed} --seeds {count}"
+                     cargo xtask fuzz --package {package} --first {seed} --seeds {count}{build}"
                 );
             }
             seed = seed.saturating_add(count);
