@@ -1,27 +1,34 @@
-//! Deletes large files without making the caller wait. Freeing the blocks and cached pages of a segment can take a
-//! second, and the kernel does it when the last name or descriptor of the file goes. So the caller removes the name, and
-//! a thread closes the last descriptor.
+//! Deletes files without making the caller wait. Freeing the blocks and cached pages of a segment can take a second, and
+//! with the mount option `discard`, even a small file takes milliseconds. The kernel does this when the last name or
+//! descriptor of the file goes. So the caller removes the name, and a thread closes the last descriptor.
 
 use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::OnceLock;
-use std::sync::mpsc::{SyncSender, sync_channel};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::mpsc::{Sender, channel};
 use std::thread;
 
 use rustix::process::{Resource, getrlimit};
 
 const LARGE_FILE_BYTES: u64 = 1 << 20;
 const WAITING_FILES_MAX: u64 = 4096;
+/// The magic numbers of NFS, FUSE, CIFS and SMB2. They keep a deleted file in its directory until it is closed.
+const KEEPS_OPEN_FILES: [u32; 4] = [0x6969, 0x6573_5546, 0xff53_4d42, 0xfe53_4d42];
+
+/// The number of files that the thread has not closed yet.
+static WAITING: AtomicU64 = AtomicU64::new(0);
 
 pub(crate) fn file(path: &Path) -> io::Result<()> {
-    let open = open_if_large(path);
+    let open = open_for_closer(path);
     fs::remove_file(path)?;
     if let Some(open) = open
         && let Some(closer) = closer()
     {
-        // If too many files are waiting, the error drops this one here.
-        let _ = closer.try_send(open);
+        WAITING.fetch_add(1, Relaxed);
+        closer.send(open).expect("the thread never ends");
     }
     Ok(())
 }
@@ -39,20 +46,44 @@ pub(crate) fn directory(path: &Path) -> io::Result<()> {
     fs::remove_dir_all(path)
 }
 
-fn open_if_large(path: &Path) -> Option<File> {
-    let metadata = fs::symlink_metadata(path).ok()?;
-    if metadata.is_file() && metadata.len() >= LARGE_FILE_BYTES { File::open(path).ok() } else { None }
+/// `None` if the caller has to free the file itself.
+fn open_for_closer(path: &Path) -> Option<File> {
+    let size = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file)?.len();
+    let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    if WAITING.load(Relaxed) >= waiting_max(size, descriptors) {
+        return None;
+    }
+    let file_system = rustix::fs::statfs(path).ok()?.f_type as u32;
+    if KEEPS_OPEN_FILES.contains(&file_system) {
+        return None;
+    }
+    File::open(path).ok()
+}
+
+/// A file of this size is given to the thread while fewer files are waiting.
+fn waiting_max(size: u64, descriptors: u64) -> u64 {
+    // Most descriptors belong to the logs and the connections.
+    let all = (descriptors / 64).min(WAITING_FILES_MAX);
+    match size {
+        0 => 0,
+        // Small files must leave room for those that take longest.
+        1..LARGE_FILE_BYTES => all / 2,
+        _ => all,
+    }
 }
 
 /// Starts the thread on first use. `None` if it cannot start.
-fn closer() -> Option<&'static SyncSender<File>> {
-    static CLOSER: OnceLock<Option<SyncSender<File>>> = OnceLock::new();
+fn closer() -> Option<&'static Sender<File>> {
+    static CLOSER: OnceLock<Option<Sender<File>>> = OnceLock::new();
     let start = || {
-        // Most descriptors belong to the logs and the connections.
-        let share = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX) / 64;
-        let (sender, files) = sync_channel(share.min(WAITING_FILES_MAX) as usize);
-        let builder = thread::Builder::new().name("discard".to_owned()).stack_size(64 << 10);
-        builder.spawn(move || files.into_iter().for_each(drop)).ok()?;
+        let (sender, files) = channel();
+        let close_all = move || {
+            for file in files {
+                drop(file);
+                WAITING.fetch_sub(1, Relaxed);
+            }
+        };
+        thread::Builder::new().name("discard".to_owned()).stack_size(64 << 10).spawn(close_all).ok()?;
         Some(sender)
     };
     CLOSER.get_or_init(start).as_ref()
@@ -86,6 +117,27 @@ mod tests {
         }
         for result in [directory(&partition), file(&partition)] {
             assert_eq!(result.unwrap_err().kind(), io::ErrorKind::NotFound);
+        }
+    }
+
+    #[test]
+    fn small_files_get_half_of_the_descriptors_and_empty_ones_none() {
+        let sizes = [0, 1, LARGE_FILE_BYTES - 1, LARGE_FILE_BYTES];
+        assert_eq!(sizes.map(|size| waiting_max(size, 1024)), [0, 8, 8, 16]);
+        assert_eq!(sizes.map(|size| waiting_max(size, u64::MAX)), [0, 2048, 2048, 4096]);
+    }
+
+    #[test]
+    #[ignore = "needs TMPDIR on NFS or FUSE"]
+    fn files_that_wait_to_be_closed_do_not_keep_their_directory() {
+        let root = tempfile::tempdir().unwrap();
+        for round in 0..500 {
+            let partition = root.path().join(format!("a-{round}"));
+            fs::create_dir(&partition).unwrap();
+            for name in 0..10 {
+                File::create(partition.join(name.to_string())).unwrap().set_len(LARGE_FILE_BYTES).unwrap();
+            }
+            directory(&partition).unwrap();
         }
     }
 
