@@ -3,13 +3,19 @@
 //! epoch 0 (join) -> epoch n -> epoch -1 (leave). A fenced member returns to epoch 0 once its thread has dropped its tasks.
 //!
 //! Every heartbeat lists all tasks that the thread runs or may start, so the broker gives none of them to another member.
+//!
+//! Kafka sends an assignment only once. So after a heartbeat whose response may have been lost, the member reads its tasks
+//! from the group's description. Joining again would work too, but the thread would have to close all its tasks first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use protocol::messages::streams_group_heartbeat_request::{Endpoint, KeyValue, TaskIds};
 use protocol::messages::streams_group_heartbeat_response as response;
-use protocol::messages::{StreamsGroupHeartbeatRequest, StreamsGroupHeartbeatResponse};
+use protocol::messages::{
+    StreamsGroupDescribeRequest, StreamsGroupDescribeResponse, StreamsGroupHeartbeatRequest,
+    StreamsGroupHeartbeatResponse, streams_group_describe_response as described,
+};
 use protocol::{ErrorCode, Str};
 use types::TopicPartition;
 
@@ -25,6 +31,8 @@ const LEAVE_EPOCH: i32 = -1;
 const HEARTBEAT_DELAY_FIRST_MS: i64 = 5;
 /// The longest delay while the broker says that the assignment is not ready.
 const NOT_READY_DELAY_MAX_MS: i64 = 200;
+/// For this long, the broker may still execute a heartbeat that the member has given up.
+const LATE_HEARTBEAT_MS: i64 = 60_000;
 
 mod status {
     pub const STALE_TOPOLOGY: i8 = 0;
@@ -39,12 +47,14 @@ mod status {
 pub enum Request {
     /// Send this to the group's coordinator, and call `on_heartbeat`.
     Heartbeat(Box<StreamsGroupHeartbeatRequest>),
+    /// Send this to the group's coordinator, and call `on_described`.
+    Describe(StreamsGroupDescribeRequest),
     /// Look up the partition counts of the topics, and call `on_counts`.
     CountPartitions,
 }
 
 /// The tasks of the broker's latest assignment.
-#[derive(Debug, Default)]
+#[derive(Debug, Default, PartialEq)]
 struct Granted {
     active: BTreeSet<TaskId>,
     standby: BTreeSet<TaskId>,
@@ -62,6 +72,12 @@ pub struct StreamsMember {
     may_be_known: bool,
     has_ended: bool,
     granted: Granted,
+    /// A failed heartbeat may change the assignment until this time. Only tasks that are learned later end the doubt.
+    doubt_until_ms: Option<i64>,
+    /// Set by each heartbeat that is accepted without tasks during such a doubt.
+    must_describe: bool,
+    /// Older Kafka refuses to let a member join again while it still knows it.
+    must_leave: bool,
     /// When to look up the input partitions of the granted tasks. Until then the thread does not have them.
     count_at_ms: Option<i64>,
     /// The tasks that the broker has ever called warm-up tasks and that the thread may still run.
@@ -87,6 +103,9 @@ impl StreamsMember {
             may_be_known: false,
             has_ended: false,
             granted: Granted::default(),
+            doubt_until_ms: None,
+            must_describe: false,
+            must_leave: false,
             count_at_ms: None,
             warmups: BTreeSet::new(),
             reported: Default::default(),
@@ -118,6 +137,17 @@ impl StreamsMember {
         }
         if self.has_ended || (self.epoch == JOIN_EPOCH && !handover.is_settled()) {
             return Step::WaitUntil(now_ms + self.interval_ms);
+        }
+        if std::mem::take(&mut self.must_leave) {
+            self.may_be_known = false;
+            return Step::Do(Request::Heartbeat(Box::new(self.request(LEAVE_EPOCH))));
+        }
+        if std::mem::take(&mut self.must_describe) {
+            let group_ids = vec![Str::from(&self.profile.group_id)];
+            return Step::Do(Request::Describe(StreamsGroupDescribeRequest {
+                group_ids,
+                ..Default::default()
+            }));
         }
         if self.count_at_ms.is_some_and(|time| time <= now_ms) {
             return Step::Do(Request::CountPartitions);
@@ -180,6 +210,7 @@ impl StreamsMember {
         (self.epoch, self.endpoints_epoch, self.count_at_ms) = (JOIN_EPOCH, -1, None);
         (self.granted, self.reported) = Default::default();
         self.heartbeat_at_ms = i64::MIN;
+        self.must_describe = false;
         handover.lose();
     }
 
@@ -205,9 +236,13 @@ impl StreamsMember {
         match checked {
             Ok(response) => self.on_accepted(now_ms, &response, handover),
             Err(error) => match error.code() {
+                Some(ErrorCode::FencedMemberEpoch) if self.epoch == JOIN_EPOCH => self.must_leave = true,
                 Some(ErrorCode::FencedMemberEpoch | ErrorCode::UnknownMemberId) => self.lose(handover),
                 Some(ErrorCode::GroupIdNotFound) if self.epoch != JOIN_EPOCH => self.lose(handover),
-                _ if error.is_retriable() => {}
+                _ if error.is_retriable() => {
+                    let late_ms = if matches!(error, Error::Unanswered(_)) { LATE_HEARTBEAT_MS } else { 0 };
+                    self.doubt_until_ms = self.doubt_until_ms.max(Some(now_ms + late_ms));
+                }
                 _ => self.fail(refusal(error), handover),
             },
         }
@@ -224,9 +259,9 @@ impl StreamsMember {
         if response.active_tasks.is_some() {
             let [active, standby, warmup] =
                 [&response.active_tasks, &response.standby_tasks, &response.warmup_tasks].map(task_ids);
-            self.warmups.extend(&warmup);
-            self.granted = Granted { active, standby, warmup };
+            self.grant(now_ms, Granted { active, standby, warmup });
         }
+        self.must_describe = self.doubt_until_ms.is_some() && response.active_tasks.is_none();
         // A new epoch without new tasks may mean that an input has got more partitions.
         if has_new_epoch || response.active_tasks.is_some() {
             (self.count_at_ms, self.heartbeat_delay_ms) = (Some(now_ms), HEARTBEAT_DELAY_FIRST_MS);
@@ -245,6 +280,29 @@ impl StreamsMember {
         self.heartbeat_delay_ms *= 2;
         handover.is_stable = !is_delayed && self.count_at_ms.is_none();
         self.on_statuses(now_ms, statuses, handover);
+    }
+
+    fn grant(&mut self, now_ms: i64, granted: Granted) {
+        self.warmups.extend(&granted.warmup);
+        self.granted = granted;
+        self.doubt_until_ms.take_if(|until_ms| *until_ms <= now_ms);
+    }
+
+    /// Takes the group's description. Unless it has this member at its epoch, the next heartbeat leads to another attempt.
+    pub fn on_described(&mut self, now_ms: i64, response: &StreamsGroupDescribeResponse) {
+        let mut members = response.groups.iter().flat_map(|group| &group.members);
+        let Some(own) = members.find(|one| one.member_id == self.member_id && one.member_epoch == self.epoch)
+        else {
+            return;
+        };
+        let described::Assignment { active_tasks, standby_tasks, warmup_tasks } = &own.assignment;
+        let [active, standby, warmup] = [active_tasks, standby_tasks, warmup_tasks]
+            .map(|lists| numbered(lists.iter().map(|list| (&list.subtopology_id, &list.partitions))));
+        let granted = Granted { active, standby, warmup };
+        if granted != self.granted {
+            self.count_at_ms = Some(now_ms);
+        }
+        self.grant(now_ms, granted);
     }
 
     fn on_statuses(&mut self, now_ms: i64, statuses: &[response::Status], handover: &mut Handover) {
@@ -314,9 +372,13 @@ fn task_lists(tasks: &BTreeSet<TaskId>) -> Vec<TaskIds> {
 }
 
 fn task_ids(lists: &Option<Vec<response::TaskIds>>) -> BTreeSet<TaskId> {
-    let numbered =
-        lists.iter().flatten().filter_map(|list| Some((list.subtopology_id.parse().ok()?, &list.partitions)));
-    numbered
+    numbered(lists.iter().flatten().map(|list| (&list.subtopology_id, &list.partitions)))
+}
+
+/// The tasks of subtopologies, which are given by their ids and partitions.
+fn numbered<'a>(lists: impl Iterator<Item = (&'a Str, &'a Vec<i32>)>) -> BTreeSet<TaskId> {
+    lists
+        .filter_map(|(id, partitions)| Some((id.parse().ok()?, partitions)))
         .flat_map(|(subtopology, all)| all.iter().map(move |&partition| TaskId { subtopology, partition }))
         .collect()
 }
@@ -338,4 +400,81 @@ fn hosts(endpoints: &[response::EndpointToPartitions]) -> Hosts {
         }
     }
     hosts
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::layout::tests::joining;
+
+    struct Alone {
+        member: StreamsMember,
+        handover: Handover,
+        now_ms: i64,
+    }
+
+    impl Alone {
+        fn new() -> Alone {
+            let profile =
+                Profile { rebalance_timeout_ms: i32::MAX, retry_backoff_ms: 100, ..Default::default() };
+            let member = StreamsMember::new(profile, Arc::new(joining(None)), "own".to_owned());
+            Alone { member, handover: Handover::default(), now_ms: 0 }
+        }
+
+        /// Lets time pass until the member has a request for the coordinator.
+        fn next_request(&mut self) -> Request {
+            loop {
+                match self.member.step(self.now_ms, &mut self.handover) {
+                    Step::Do(Request::CountPartitions) => {
+                        self.member.on_counts(self.now_ms, Ok(Counts::new()), &mut self.handover)
+                    }
+                    Step::Do(request) => return request,
+                    Step::WaitUntil(time_ms) => self.now_ms = time_ms,
+                    Step::End => panic!("the member has ended"),
+                }
+            }
+        }
+
+        /// Returns the epoch of the heartbeat that gets this outcome.
+        fn answer(&mut self, outcome: Result<StreamsGroupHeartbeatResponse, Error>) -> i32 {
+            let Request::Heartbeat(request) = self.next_request() else { panic!("no heartbeat") };
+            self.member.on_heartbeat(self.now_ms, outcome, &mut self.handover);
+            request.member_epoch
+        }
+    }
+
+    fn accepted() -> Result<StreamsGroupHeartbeatResponse, Error> {
+        Ok(StreamsGroupHeartbeatResponse {
+            member_epoch: 1,
+            heartbeat_interval_ms: 5000,
+            ..Default::default()
+        })
+    }
+
+    #[test]
+    fn a_fenced_join_is_repeated_after_a_leave_and_a_backoff() {
+        let mut alone = Alone::new();
+        assert_eq!(alone.answer(Err(Error::Broker(ErrorCode::FencedMemberEpoch, None))), JOIN_EPOCH);
+        assert_eq!(alone.answer(Ok(Default::default())), LEAVE_EPOCH);
+        assert_eq!(alone.answer(accepted()), JOIN_EPOCH);
+        assert_eq!(alone.now_ms, 100);
+    }
+
+    #[test]
+    fn the_group_is_described_as_long_as_an_unanswered_heartbeat_may_be_executed() {
+        let own = described::Member { member_id: "own".into(), member_epoch: 1, ..Default::default() };
+        let group = described::DescribedGroup { members: vec![own], ..Default::default() };
+        let description = StreamsGroupDescribeResponse { groups: vec![group], ..Default::default() };
+        let mut alone = Alone::new();
+        alone.answer(accepted());
+        alone.answer(Err(Error::Unanswered(String::new())));
+        let doubt_until_ms = alone.now_ms + LATE_HEARTBEAT_MS;
+        while alone.now_ms < doubt_until_ms {
+            alone.answer(accepted());
+            assert!(matches!(alone.next_request(), Request::Describe(_)));
+            alone.member.on_described(alone.now_ms, &description);
+        }
+        alone.answer(accepted());
+        assert!(matches!(alone.next_request(), Request::Heartbeat(_)));
+    }
 }

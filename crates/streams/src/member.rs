@@ -6,7 +6,8 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use client::messages::{
-    HeartbeatResponse, JoinGroupResponse, StreamsGroupHeartbeatResponse, SyncGroupResponse,
+    HeartbeatResponse, JoinGroupResponse, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
+    StreamsGroupHeartbeatResponse, SyncGroupResponse,
 };
 use client::{ApiRequest, Cluster, Connection, CoordinatorKind, Error, ErrorCode, Uuid};
 
@@ -78,6 +79,7 @@ impl Driver {
         let member_id = Uuid::from_halves(random(0), random(1)).to_string();
         let mut member = StreamsMember::new(profile, Arc::clone(&self.shared.topics), member_id);
         let mut warn_at_ms = None;
+        let mut has_warned_of_describe = false;
         loop {
             let step = member.step(now_ms(), &mut link.handover());
             link.thread.raise();
@@ -87,6 +89,18 @@ impl Driver {
                 Step::Do(streams_member::Request::CountPartitions) => {
                     let outcome = until_leaving(&link, self.counts()).await;
                     member.on_counts(now_ms(), outcome, &mut link.handover());
+                }
+                Step::Do(streams_member::Request::Describe(request)) => {
+                    match until_leaving(&link, self.describe(&request)).await {
+                        Ok(response) => member.on_described(now_ms(), &response),
+                        Err(error) if error.is_retriable() || has_warned_of_describe => {}
+                        Err(error) => {
+                            tracing::warn!(
+                                "The group cannot be described, so tasks may stand still after a failed heartbeat: {error}"
+                            );
+                            has_warned_of_describe = true;
+                        }
+                    }
                 }
                 Step::Do(streams_member::Request::Heartbeat(request)) => {
                     let code = |response: &StreamsGroupHeartbeatResponse| response.error_code;
@@ -165,6 +179,20 @@ impl Driver {
                 member.on_heartbeat(now_ms(), outcome, &mut link.handover());
             }
             Request::Leave(request) => drop(self.call(&request, Duration::ZERO, |_| 0).await),
+        }
+    }
+
+    async fn describe(
+        &mut self,
+        request: &StreamsGroupDescribeRequest,
+    ) -> Result<StreamsGroupDescribeResponse, Error> {
+        let code = |response: &StreamsGroupDescribeResponse| {
+            response.groups.first().map_or(0, |group| group.error_code)
+        };
+        let response = self.call(request, Duration::ZERO, code).await?;
+        match code(&response).into() {
+            ErrorCode::None => Ok(response),
+            code => Err(Error::Broker(code, None)),
         }
     }
 

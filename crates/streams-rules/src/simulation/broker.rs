@@ -6,6 +6,8 @@ use coordinator::group::{Command, GroupConfig, GroupCoordinator, Response, Share
 use coordinator::runtime::{self, Caller, Context, Coordinator, Effects, NoProducerIds, Token};
 use platform::{Random, Time};
 use protocol::Str;
+use protocol::messages::StreamsGroupHeartbeatRequest;
+use protocol::messages::streams_group_heartbeat_response::TaskIds;
 use types::Uuid;
 use types::{LeaderEpoch, Offset};
 
@@ -48,6 +50,10 @@ pub struct Broker {
     requests: u64,
     log_end: i64,
     pub replies: BTreeMap<Token, Response>,
+    /// Whether a member of a streams group may get the same assignment twice. Kafka sends it only once.
+    pub repeats_assignments: bool,
+    /// The active, standby and warm-up tasks that were last sent to each member.
+    sent: BTreeMap<Str, [Option<Vec<TaskIds>>; 3]>,
 }
 
 type Turn<'a> =
@@ -70,6 +76,8 @@ impl Broker {
             requests: 0,
             log_end: 0,
             replies: BTreeMap::new(),
+            repeats_assignments: true,
+            sent: BTreeMap::new(),
         };
         broker.turn(&|coordinator, context, effects| coordinator.on_loaded(context, effects));
         broker
@@ -106,7 +114,7 @@ impl Broker {
     pub fn send(&mut self, command: &Command) -> Token {
         self.requests += 1;
         let version = match command {
-            Command::StreamsGroupHeartbeat(_) => 0,
+            Command::StreamsGroupHeartbeat(_) | Command::StreamsGroupDescribe(_) => 0,
             Command::JoinGroup(_) | Command::OffsetCommit(_) => 9,
             _ => 4,
         };
@@ -119,6 +127,25 @@ impl Broker {
             address: [127, 0, 0, 1].into(),
         };
         self.turn(&|coordinator, context, effects| coordinator.command(&caller, command, context, effects));
+        if let (Command::StreamsGroupHeartbeat(request), false) = (command, self.repeats_assignments) {
+            self.remove_repeated_assignment(request, caller.token);
+        }
         caller.token
+    }
+
+    fn remove_repeated_assignment(&mut self, request: &StreamsGroupHeartbeatRequest, token: Token) {
+        let Some(Response::StreamsGroupHeartbeat(reply)) = self.replies.get_mut(&token) else {
+            panic!("a heartbeat is answered at once");
+        };
+        let response = &mut reply.response;
+        if response.active_tasks.is_none() {
+            return;
+        }
+        let tasks =
+            [&response.active_tasks, &response.standby_tasks, &response.warmup_tasks].map(Clone::clone);
+        let last = self.sent.insert(request.member_id.clone(), tasks.clone());
+        if last == Some(tasks) && request.member_epoch != 0 {
+            (response.active_tasks, response.standby_tasks, response.warmup_tasks) = (None, None, None);
+        }
     }
 }

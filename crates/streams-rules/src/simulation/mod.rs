@@ -203,6 +203,9 @@ impl World {
                 Step::Do(streams_member::Request::Heartbeat(request)) => {
                     return Some(Command::StreamsGroupHeartbeat(request));
                 }
+                Step::Do(streams_member::Request::Describe(request)) => {
+                    return Some(Command::StreamsGroupDescribe(request));
+                }
                 Step::Do(streams_member::Request::CountPartitions) => {
                     member.on_counts(now_ms, Ok(self.counts.clone()), handover)
                 }
@@ -257,6 +260,10 @@ fn deliver(thread: &mut Thread, now_ms: i64, command: &Command, response: Option
         (Member::Streams(member), _, Some(Response::StreamsGroupHeartbeat(reply))) => {
             member.on_heartbeat(now_ms, Ok(reply.response), handover)
         }
+        (Member::Streams(member), _, Some(Response::StreamsGroupDescribe(response))) => {
+            member.on_described(now_ms, &response)
+        }
+        (Member::Streams(_), Command::StreamsGroupDescribe(_), _) => {}
         (Member::Streams(member), ..) => member.on_heartbeat(now_ms, Err(lost), handover),
         (Member::Classic(member), _, Some(Response::JoinGroup(response))) => {
             member.on_joined(now_ms, Ok(response), handover)
@@ -278,15 +285,24 @@ fn deliver(thread: &mut Thread, now_ms: i64, command: &Command, response: Option
     }
 }
 
-fn simulate(is_classic: bool, random: &mut Random) {
+/// The protocol of a group, and how its coordinator behaves.
+#[derive(Clone, Copy, PartialEq)]
+enum Kind {
+    Classic,
+    Streams,
+    StreamsAsInKafka,
+}
+
+fn simulate(kind: Kind, random: &mut Random) {
     let (topics, standbys) = (Arc::new(tests::joining(None)), random.below(2) as usize);
     let counts = tests::counts(&[("in", 3), ("table", 4), ("again", 4), ("log", 4)]);
     let committed = topics.lay_out(&counts).unwrap().tasks.into_keys().map(|task| (task, 0)).collect();
-    let broker = Broker::new(counts.clone(), SESSION_TIMEOUT_MS, standbys as i32, random.fork());
+    let mut broker = Broker::new(counts.clone(), SESSION_TIMEOUT_MS, standbys as i32, random.fork());
+    broker.repeats_assignments = kind != Kind::StreamsAsInKafka;
     let mut world = World {
         random: random.fork(),
         now_ms: 0,
-        is_classic,
+        is_classic: kind == Kind::Classic,
         standbys,
         topics,
         counts,
@@ -324,10 +340,15 @@ fn simulate(is_classic: bool, random: &mut Random) {
 
 #[test]
 fn a_streams_group_never_gives_a_task_two_owners_and_settles() {
-    each_seed(12, |random| simulate(false, random));
+    each_seed(12, |random| simulate(Kind::Streams, random));
+}
+
+#[test]
+fn a_streams_group_settles_although_a_lost_assignment_is_not_sent_again() {
+    each_seed(24, |random| simulate(Kind::StreamsAsInKafka, random));
 }
 
 #[test]
 fn a_classic_group_never_gives_a_task_two_owners_and_settles() {
-    each_seed(12, |random| simulate(true, random));
+    each_seed(12, |random| simulate(Kind::Classic, random));
 }

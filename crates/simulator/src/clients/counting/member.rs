@@ -98,6 +98,7 @@ impl Rules {
         match self {
             Rules::Streams(member) => match member.step(now, handover) {
                 Step::Do(streams_member::Request::Heartbeat(request)) => return Some((0, (*request).into())),
+                Step::Do(streams_member::Request::Describe(request)) => return Some((0, request.into())),
                 Step::Do(streams_member::Request::CountPartitions) => {
                     member.on_counts(now, Ok(counts()), handover)
                 }
@@ -148,6 +149,10 @@ impl Member {
             (Rules::Streams(member), _, Some(Response::StreamsGroupHeartbeat(response))) => {
                 member.on_heartbeat(now, Ok(response), handover)
             }
+            (Rules::Streams(member), _, Some(Response::StreamsGroupDescribe(response))) => {
+                member.on_described(now, &response)
+            }
+            (Rules::Streams(_), ApiKey::StreamsGroupDescribe, _) => {}
             (Rules::Streams(member), ..) => member.on_heartbeat(now, Err(lost), handover),
             (Rules::Classic(member), _, Some(Response::JoinGroup(response))) => {
                 member.on_joined(now, Ok(response), handover)
