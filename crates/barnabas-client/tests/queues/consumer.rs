@@ -186,6 +186,34 @@ async fn members_leave_while_they_do_not_poll() {
 }
 
 #[tokio::test]
+async fn a_member_joins_again_when_its_group_has_been_deleted() {
+    let queue = Queue::new("deleted", 1, &[]).await;
+    let mut consumer = queue.consumer(&[]);
+    queue.fill(1).await;
+    take(&mut consumer, 1).await;
+    // To the coordinator, this is the same as an expired session.
+    let leave = messages::ShareGroupHeartbeatRequest {
+        group_id: "deleted".into(),
+        member_id: consumer.member_id().into(),
+        member_epoch: -1,
+        ..Default::default()
+    };
+    let coordinator = queue.admin.cluster.coordinator(CoordinatorKind::Group, "deleted").await.unwrap();
+    eventually!({
+        coordinator.call(&leave).await.unwrap();
+        if queue.admin.delete_group("deleted").await.is_ok() {
+            break;
+        }
+    });
+    eventually!({
+        if queue.admin.describe_share_group("deleted").await.is_ok_and(|(_, group)| group.members.len() == 1)
+        {
+            break;
+        }
+    });
+}
+
+#[tokio::test]
 async fn a_missing_permission_fails_the_poll() {
     let node = testkit::TestNode::secured(&[]);
     let mut properties = parse_properties(

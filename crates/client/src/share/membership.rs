@@ -175,6 +175,15 @@ impl Member {
             let epoch = self.state().epoch;
             let delay = match self.heartbeat(epoch).await {
                 Ok(response) => self.on_response(response),
+                // Older Kafka refuses to let a member join again while it still knows it.
+                Err(Error::Broker(ErrorCode::FencedMemberEpoch, _)) if epoch == JOIN_EPOCH => {
+                    self.leave().await;
+                    CHECK_INTERVAL
+                }
+                Err(Error::Broker(ErrorCode::GroupIdNotFound, _)) if epoch != JOIN_EPOCH => {
+                    self.reset();
+                    CHECK_INTERVAL
+                }
                 Err(error) => self.on_error(error),
             };
             drop(timeout(delay, self.heartbeat_due.notified()).await);
