@@ -1,11 +1,27 @@
 //! Periodic work on all logs: retention, and removal of the files of deleted segments and partitions.
 
+use std::collections::VecDeque;
+
 use actor::event::Level;
 use platform::{Planted, is_planted};
 use types::Offset;
 
 use super::{Shard, Turn};
 use crate::partitions::Slot;
+
+const REMOVAL_STEP_MS: i64 = 50;
+const REMOVALS_PER_STEP_MIN: usize = 4;
+/// This many steps end before `remove_files` runs again.
+const REMOVAL_STEPS_MAX: usize = 150;
+
+/// The segments of many partitions often expire together, and removing a file can take milliseconds. So the shard removes
+/// them in steps, and serves requests in between.
+#[derive(Default)]
+pub(crate) struct Removals {
+    /// The partitions whose turn has not come yet.
+    slots: VecDeque<Slot>,
+    per_step: usize,
+}
 
 impl Shard {
     pub(crate) fn apply_retention(&mut self, turn: &mut Turn) {
@@ -83,38 +99,54 @@ impl Shard {
         }
     }
 
-    /// Removes the files of deleted segments and partitions once their deletion delay has passed, and closes idle
+    /// Starts to remove the files of deleted segments and partitions whose deletion delay has passed, and closes idle
     /// files.
     pub(crate) fn remove_files(&mut self, turn: &mut Turn) {
         let now_ms = turn.now.wall_ms;
+        let has_due_files = |slot: &Slot| {
+            let due_ms =
+                self.partitions.at(*slot).and_then(|partition| partition.log.stored.next_removal_ms());
+            due_ms.is_some_and(|due_ms| due_ms <= now_ms)
+        };
+        let slots = VecDeque::from_iter(self.partitions.all_slots().into_iter().filter(has_due_files));
+        let count = slots.len().max(self.logs.deleted_directories.len());
+        self.logs.removals =
+            Removals { slots, per_step: count.div_ceil(REMOVAL_STEPS_MAX).max(REMOVALS_PER_STEP_MIN) };
+        self.remove_next_files(turn);
         for slot in self.partitions.all_slots() {
-            let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
+            let Some(partition) = self.partitions.at(slot).filter(|partition| !partition.offline) else {
                 continue;
             };
-            let log = &mut partition.log.stored;
-            let removed = match log.next_removal_ms() {
-                Some(due) if due <= now_ms => log.remove_deleted(now_ms),
-                _ => Ok(()),
-            };
-            if log.is_flush_incomplete() {
+            if partition.log.stored.is_flush_incomplete() {
                 // An earlier flush could not finish because the disk was full. Retry it, since space may have been
                 // freed.
                 self.logs.disk.request_flush(partition.directory, slot);
             }
-            if let Err(error) = removed {
-                self.on_log_error(turn, slot, &error);
-            }
             self.close_idle_files(slot);
         }
-        let (due, later) = std::mem::take(&mut self.logs.deleted_directories)
-            .into_iter()
-            .partition(|(when, _, _)| *when <= now_ms);
-        self.logs.deleted_directories = later;
-        let due: Vec<_> = due;
-        for (_, directory, path) in due {
+    }
+
+    /// Removes the due files of a few partitions, and schedules the next step if more remain.
+    pub(crate) fn remove_next_files(&mut self, turn: &mut Turn) {
+        let now_ms = turn.now.wall_ms;
+        let per_step = self.logs.removals.per_step;
+        for _ in 0..per_step {
+            let Some(slot) = self.logs.removals.slots.pop_front() else { break };
+            if let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline)
+                && let Err(error) = partition.log.stored.remove_deleted(now_ms)
+            {
+                self.on_log_error(turn, slot, &error);
+            }
+        }
+        let due = self.logs.deleted_directories.extract_if(.., |(when, _, _)| *when <= now_ms);
+        for (_, directory, path) in Vec::from_iter(due.take(per_step)) {
             if let Err(error) = self.logs.directories.at(directory).directory.discard_directory(&path) {
                 self.fail_directory(turn, directory, error.to_string());
             }
+        }
+        let has_due_directory = self.logs.deleted_directories.iter().any(|(when, _, _)| *when <= now_ms);
+        if has_due_directory || !self.logs.removals.slots.is_empty() {
+            self.timers.remove_next_files_at(turn.after_ms(REMOVAL_STEP_MS));
         }
     }
 }

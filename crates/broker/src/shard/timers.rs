@@ -13,6 +13,7 @@ enum Kind {
     Retention,
     ExpireProducers,
     RemoveFiles,
+    RemoveNextFiles,
     FlushByTime,
     RecoveryPoints,
     RecoveryPointsSoon,
@@ -70,6 +71,10 @@ impl Timers {
         self.due.entry(Kind::SyncReport).or_insert(due_us);
     }
 
+    pub fn remove_next_files_at(&mut self, due_us: u64) {
+        self.due.insert(Kind::RemoveNextFiles, due_us);
+    }
+
     fn take_due(&mut self, now_us: u64) -> Option<Kind> {
         let kind = self.due.iter().find(|(_, due)| **due <= now_us).map(|(kind, _)| *kind)?;
         self.due.remove(&kind);
@@ -107,9 +112,10 @@ impl Shard {
             Kind::HangingTransactions => {
                 i64::from(settings.transaction_abort_timed_out_transaction_cleanup_interval_ms)
             }
-            // These timers are not periodic. They are set on demand by appends, flushes, the cleaner, failed writes and
-            // quotas.
+            // These timers are not periodic. They are set on demand by appends, flushes, the cleaner, failed writes,
+            // removals and quotas.
             Kind::FlushByTime
+            | Kind::RemoveNextFiles
             | Kind::RecoveryPointsSoon
             | Kind::CleanerOffsets
             | Kind::FailedCheckpoints
@@ -132,6 +138,7 @@ impl Shard {
                     self.add_missing_partitions(turn);
                     self.retry_directory_copies(turn);
                 }
+                Kind::RemoveNextFiles => self.remove_next_files(turn),
                 Kind::FlushByTime => self.flush_by_time(turn),
                 Kind::RecoveryPoints => self.checkpoint(turn, CheckpointKind::RecoveryPoint),
                 Kind::RecoveryPointsSoon => self.checkpoint_at_once(turn, CheckpointKind::RecoveryPoint),

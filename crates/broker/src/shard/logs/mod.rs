@@ -25,6 +25,7 @@ use storage::DirectoryKind;
 use types::{TopicIdPartition, Uuid};
 
 use crate::directories::{Directories, FoundLog, ShardLogs};
+use crate::shard::housekeeping::Removals;
 use crate::shard::replication::throttles;
 
 /// The state of the log directories, except the open logs of the partitions.
@@ -50,6 +51,7 @@ pub(crate) struct Logs {
     /// Directories of deleted partitions that are waiting to be removed. Each entry holds the scheduled removal time
     /// (wall clock, in ms), the log directory and the path.
     pub deleted_directories: Vec<(i64, DirectoryIndex, PathBuf)>,
+    pub removals: Removals,
     /// Monotonic time before which `log_resource_error` logs nothing.
     pub next_resource_error_log_us: u64,
 }
@@ -78,6 +80,7 @@ impl Logs {
             lost: Default::default(),
             reports: Default::default(),
             deleted_directories: Vec::new(),
+            removals: Removals::default(),
             next_resource_error_log_us: 0,
         }
     }
