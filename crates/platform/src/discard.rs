@@ -15,8 +15,10 @@ use rustix::process::{Resource, getrlimit};
 
 const LARGE_FILE_BYTES: u64 = 1 << 20;
 const WAITING_FILES_MAX: u64 = 4096;
-/// The magic numbers of NFS, FUSE, CIFS and SMB2. They keep a deleted file in its directory until it is closed.
-const KEEPS_OPEN_FILES: [u32; 4] = [0x6969, 0x6573_5546, 0xff53_4d42, 0xfe53_4d42];
+/// The magic numbers of ext4, XFS, Btrfs, ZFS, F2FS and overlayfs. Others, such as NFS and FUSE, may keep a deleted file in
+/// its directory until it is closed.
+const LOCAL_FILE_SYSTEMS: [u32; 6] =
+    [0xef53, 0x5846_5342, 0x9123_683e, 0x2fc1_2fc1, 0xf2f5_2010, 0x794c_7630];
 
 /// The number of files that the thread has not closed yet.
 static WAITING: AtomicU64 = AtomicU64::new(0);
@@ -54,7 +56,7 @@ fn open_for_closer(path: &Path) -> Option<File> {
         return None;
     }
     let file_system = rustix::fs::statfs(path).ok()?.f_type as u32;
-    if KEEPS_OPEN_FILES.contains(&file_system) {
+    if !LOCAL_FILE_SYSTEMS.contains(&file_system) {
         return None;
     }
     File::open(path).ok()
