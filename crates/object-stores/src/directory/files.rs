@@ -234,7 +234,11 @@ fn lock_if_equal(path: &Path, expected: &[u8]) -> io::Result<Option<File>> {
 }
 
 fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    match File::open(path)?.sync_all() {
+        // EINVAL: some shared file systems have no such operation, because they change a directory durably at once.
+        Err(error) if error.kind() == ErrorKind::InvalidInput => Ok(()),
+        synced => synced,
+    }
 }
 
 fn unless_missing<T>(outcome: io::Result<T>) -> io::Result<Option<T>> {
