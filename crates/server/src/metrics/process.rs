@@ -21,7 +21,7 @@ impl Stat {
     }
 
     fn resident_bytes(&self) -> u64 {
-        self.number(21) * rustix::param::page_size() as u64
+        self.number(21) * system_constant(libc::_SC_PAGESIZE)
     }
 
     fn number(&self, index: usize) -> u64 {
@@ -36,7 +36,14 @@ pub fn process_usage() -> Option<(u64, u64)> {
 }
 
 fn seconds(ticks: u64) -> f64 {
-    ticks as f64 / rustix::param::clock_ticks_per_second() as f64
+    ticks as f64 / system_constant(libc::_SC_CLK_TCK) as f64
+}
+
+/// Not from rustix, which panics before Linux 6.4 if it cannot read `/proc/self/auxv`.
+fn system_constant(name: libc::c_int) -> u64 {
+    // SAFETY: the call takes no pointers.
+    let value = unsafe { libc::sysconf(name) };
+    value.max(1) as u64
 }
 
 pub fn write(out: &mut Exposition<'_>) -> io::Result<()> {
