@@ -12,7 +12,7 @@ fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
     let target = variable("TARGET");
     // In a cross build, this machine's C library and linker say nothing about the target's.
-    if variable("HOST") != target || target != "x86_64-unknown-linux-gnu" {
+    if variable("HOST") != target || target != "x86_64-unknown-linux-gnu" || has_own_linker() {
         return Ok(());
     }
     // Unpacked relocations take 4 MiB, which every process reads at its start and then keeps in memory.
@@ -20,7 +20,7 @@ fn main() -> io::Result<()> {
         println!("cargo::rustc-link-arg-bins=-Wl,-z,pack-relative-relocs");
     }
     // Only the profile `dist` has this level, and the list is from its binary.
-    if variable("OPT_LEVEL") == "3" && !has_own_linker() {
+    if variable("OPT_LEVEL") == "3" {
         let script = Path::new(&variable("OUT_DIR")).join("startup.ld");
         fs::write(&script, linker_script())?;
         println!("cargo::rustc-link-arg-bins=-T{}", script.display());
@@ -32,9 +32,10 @@ fn variable(name: &str) -> String {
     env::var(name).unwrap_or_default()
 }
 
-/// mold and gold refuse the script.
+/// mold and gold refuse the script, and gold cannot pack relocations. `mold -run` sets `MOLD_PATH`.
 fn has_own_linker() -> bool {
-    !variable("RUSTC_LINKER").is_empty() || variable("CARGO_ENCODED_RUSTFLAGS").contains("link")
+    let is_set = |name| !variable(name).is_empty();
+    is_set("RUSTC_LINKER") || is_set("MOLD_PATH") || variable("CARGO_ENCODED_RUSTFLAGS").contains("link")
 }
 
 /// Puts the functions that every node runs side by side. Linux maps 64 KiB around each byte of code that runs, so
