@@ -311,14 +311,26 @@ impl Subject {
     pub fn resident_kib(&self) -> Result<u64> {
         resident_kib(self.process.id())
     }
+
+    pub fn anonymous_kib(&self) -> Result<u64> {
+        anonymous_kib(self.process.id())
+    }
 }
 
 /// Resident memory of a process in KiB.
 pub fn resident_kib(process: u32) -> Result<u64> {
+    status_kib(process, "VmRSS:")
+}
+
+/// Resident memory without the pages of files, which the kernel may take away at any time.
+pub fn anonymous_kib(process: u32) -> Result<u64> {
+    status_kib(process, "RssAnon:")
+}
+
+fn status_kib(process: u32, field: &str) -> Result<u64> {
     let status = fs::read_to_string(format!("/proc/{process}/status"))?;
-    let line =
-        status.lines().find(|line| line.starts_with("VmRSS:")).context("/proc/PID/status has no VmRSS")?;
-    Ok(line.split_whitespace().nth(1).context("VmRSS has no value")?.parse()?)
+    let value = status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+    Ok(value.with_context(|| format!("/proc/PID/status has no {field}"))?.parse()?)
 }
 
 /// CPU seconds of a process, from fields 14 and 15 of `/proc/<pid>/stat`, which count hundredths of a second.

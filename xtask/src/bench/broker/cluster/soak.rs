@@ -16,9 +16,10 @@ use crate::bench::broker::run::{Bench, Sizes};
 use crate::support::program::{self, Program};
 use crate::support::quorum_nodes::{THREE, call};
 use crate::support::shell::root;
-use crate::support::subject::{self, Kind, binary, resident_kib};
+use crate::support::subject::{self, Kind, anonymous_kib, binary};
 use crate::support::{install, log_files};
 
+/// The memory is the anonymous part, because pages of the binary that the kernel reclaims could hide a leak.
 const FIGURES: [&str; 4] = ["brokers (MiB)", "connector (MiB)", "open files", "p99 (ms)"];
 /// How much each figure may grow from the second quarter of the run to the last. The first quarter fills caches and logs.
 const GROWTH_MAX: [f64; 4] = [1.1, 1.1, 1.1, 1.5];
@@ -57,6 +58,11 @@ impl Soak {
         let own = [
             ("barnabas.remote.url", url.as_str()),
             ("log.retention.check.interval.ms", "10000"),
+            // Each minute has new producers, which a broker would otherwise remember for a day.
+            ("producer.id.expiration.ms", "600000"),
+            ("producer.id.expiration.check.interval.ms", "60000"),
+            ("transactional.id.expiration.ms", "600000"),
+            ("transaction.remove.expired.transaction.cleanup.interval.ms", "60000"),
             ("share.coordinator.state.topic.replication.factor", "3"),
         ];
         let mut cluster = Cluster::launch_with_tls(&bench, Kind::Barnabas, &[THREE, &own].concat())?;
@@ -74,9 +80,9 @@ impl Soak {
             let p99_ms = run_one_minute(&bench, &address)?;
             connector.check()?;
             worker.check()?;
-            let brokers_kib: Result<u64> = cluster.subjects().map(|node| node.resident_kib()).sum();
+            let brokers_kib: Result<u64> = cluster.subjects().map(|node| node.anonymous_kib()).sum();
             let files: Result<usize> = cluster.subjects().map(|node| node.open_files()).sum();
-            let connector_kib = resident_kib(connector.process.id())?;
+            let connector_kib = anonymous_kib(connector.process.id())?;
             let sample = [brokers_kib? as f64 / 1024.0, connector_kib as f64 / 1024.0, files? as f64, p99_ms];
             println!("| {minute} | {} |", sample.map(|figure| format!("{figure:.1}")).join(" | "));
             samples.push(sample);
