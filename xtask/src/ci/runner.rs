@@ -1,4 +1,4 @@
-//! Runs the command lines of a check: in the terminal, or at the lowest priority with their output in a file.
+//! Runs the command lines of a check: in the terminal, or at a low priority with their output in a file.
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -13,13 +13,23 @@ use rustix::process::{Signal, set_parent_process_death_signal, setpriority_proce
 
 use crate::support::shell::{cargo_program, root, workspace_variables};
 
-const LOWEST_PRIORITY: i32 = 19;
+const NICE_MAX: i32 = 19;
+
+/// The share of the processors that a runner's commands get. All but `Normal` run in the background.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub enum Priority {
+    #[default]
+    Normal,
+    Low,
+    /// Less than `Low`, and any other program that wakes up gets the processor at once.
+    Idle,
+}
 
 #[derive(Default)]
 pub struct Runner {
     /// The file for the commands' output. Without one, they write to the terminal.
     log: Option<PathBuf>,
-    is_in_background: bool,
+    priority: Priority,
     variables: Vec<(&'static str, OsString)>,
 }
 
@@ -29,15 +39,22 @@ impl Runner {
         Runner { variables: workspace_variables().into(), ..Runner::default() }
     }
 
-    /// A runner whose commands get only the processor time that other programs leave.
-    pub fn in_background(name: &str) -> Result<Runner> {
+    /// A runner that keeps its commands' output in a file with this name.
+    pub fn named(name: &str, priority: Priority) -> Result<Runner> {
+        match priority {
+            Priority::Normal => Runner::in_foreground(name),
+            Priority::Low | Priority::Idle => Runner::in_background(name, priority),
+        }
+    }
+
+    fn in_background(name: &str, priority: Priority) -> Result<Runner> {
         let log = create_log(name)?;
         println!("==> {name} runs in the background, with its output in {}", log.display());
-        Ok(Runner { log: Some(log), is_in_background: true, ..Runner::for_workspace() })
+        Ok(Runner { log: Some(log), priority, ..Runner::for_workspace() })
     }
 
     /// A runner that prints its commands' output, and also keeps it unless they need the terminal for their progress.
-    pub fn in_foreground(name: &str) -> Result<Runner> {
+    fn in_foreground(name: &str) -> Result<Runner> {
         if std::io::stdout().is_terminal() {
             return Ok(Runner::for_workspace());
         }
@@ -68,13 +85,13 @@ impl Runner {
             let output = File::options().append(true).open(log)?;
             command.stdout(output.try_clone()?).stderr(output);
         }
-        if self.is_in_background {
-            lower_priority(command);
+        if self.is_in_background() {
+            lower_priority(command, self.priority);
         }
         self.print(&format!("==> {name}"))?;
         let start = Instant::now();
         let status = match &self.log {
-            Some(log) if !self.is_in_background => run_and_follow(command, log),
+            Some(log) if !self.is_in_background() => run_and_follow(command, log),
             _ => command.status(),
         };
         let status = status.with_context(|| format!("{name} could not be started"))?;
@@ -96,11 +113,15 @@ impl Runner {
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
+    fn is_in_background(&self) -> bool {
+        self.priority != Priority::Normal
+    }
+
     fn print(&self, line: &str) -> Result<()> {
         if let Some(log) = &self.log {
             writeln!(File::options().append(true).open(log)?, "{line}")?;
         }
-        if !self.is_in_background {
+        if !self.is_in_background() {
             println!("{line}");
         }
         Ok(())
@@ -155,12 +176,17 @@ fn remove_package_variables(command: &mut Command) {
     }
 }
 
-fn lower_priority(command: &mut Command) {
-    // SAFETY: between fork and exec, the closure makes only two system calls and allocates nothing.
+fn lower_priority(command: &mut Command, priority: Priority) {
+    // SAFETY: between fork and exec, the closure makes only system calls and allocates nothing. All zeros are a valid
+    // `sched_param`.
     unsafe {
-        command.pre_exec(|| {
+        command.pre_exec(move || {
             set_parent_process_death_signal(Some(Signal::KILL))?;
-            Ok(setpriority_process(None, LOWEST_PRIORITY)?)
+            if priority == Priority::Idle {
+                // Some sandboxes refuse this, and then the nice value has to do.
+                libc::sched_setscheduler(0, libc::SCHED_IDLE, &std::mem::zeroed());
+            }
+            Ok(setpriority_process(None, NICE_MAX)?)
         });
     }
 }

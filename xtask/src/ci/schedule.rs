@@ -7,7 +7,7 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser};
 
 use super::report::{self, Outcome, Row};
-use super::runner::{Runner, in_parallel};
+use super::runner::{Priority, Runner, in_parallel};
 use super::stages::{Need, Phase, STAGES, Stage};
 
 #[derive(Args)]
@@ -28,19 +28,13 @@ impl Ci {
     pub fn run(self) -> Result<()> {
         let start = Instant::now();
         let mut provided = Provided::default();
-        let mut rows = Vec::new();
-        for stage in self.stages_of(Phase::First) {
-            rows.push(provided.prepare(stage, false).run());
-        }
-        let waiting: Vec<Job> =
-            self.stages_of(Phase::Waits).map(|stage| provided.prepare(stage, false)).collect();
-        let computing =
-            self.stages_of(Phase::Computes).map(|stage| provided.prepare(stage, !waiting.is_empty()));
-        let computing: Vec<Job> = computing.collect();
-        rows.extend(run_together(&computing, &waiting)?);
-        for stage in self.stages_of(Phase::Last) {
-            rows.push(provided.prepare(stage, false).run());
-        }
+        let mut rows = self.run_in_turn(Phase::Alone, &mut provided);
+        let is_only_filling = STAGES
+            .iter()
+            .all(|stage| !self.is_chosen(stage) || matches!(stage.phase, Phase::Alone | Phase::Fills));
+        let priority = if is_only_filling { Priority::Normal } else { Priority::Idle };
+        let filling = self.prepare(Phase::Fills, priority, &mut provided);
+        rows.extend(run_beside(&filling, priority, || self.run_other_phases(&mut provided))?);
         print!("{}", report::failures(&rows));
         println!("\n{}", report::table(&rows, start.elapsed()));
         // A stage that was asked for by name has to run.
@@ -58,28 +52,58 @@ impl Ci {
         Ok(())
     }
 
+    fn run_other_phases(&self, provided: &mut Provided) -> Result<Vec<Row>> {
+        let mut rows = self.run_in_turn(Phase::First, provided);
+        let waiting = self.prepare(Phase::Waits, Priority::Normal, provided);
+        let priority = if waiting.is_empty() { Priority::Normal } else { Priority::Low };
+        let computing = self.prepare(Phase::Computes, priority, provided);
+        rows.extend(run_beside(&computing, priority, || Ok(run_all(&waiting)))?);
+        rows.extend(self.run_in_turn(Phase::Last, provided));
+        Ok(rows)
+    }
+
+    fn run_in_turn(&self, phase: Phase, provided: &mut Provided) -> Vec<Row> {
+        self.stages_of(phase).map(|stage| provided.prepare(stage, Priority::Normal).run()).collect()
+    }
+
+    fn prepare(&self, phase: Phase, priority: Priority, provided: &mut Provided) -> Vec<Job> {
+        self.stages_of(phase).map(|stage| provided.prepare(stage, priority)).collect()
+    }
+
     fn stages_of(&self, phase: Phase) -> impl Iterator<Item = &'static Stage> {
-        let is_chosen = |name| self.stages.is_empty() || self.stages.iter().any(|chosen| chosen == name);
-        STAGES.iter().filter(move |stage| stage.phase == phase && is_chosen(stage.name))
+        STAGES.iter().filter(move |stage| stage.phase == phase && self.is_chosen(stage))
+    }
+
+    fn is_chosen(&self, stage: &Stage) -> bool {
+        self.stages.is_empty() || self.stages.iter().any(|chosen| chosen == stage.name)
     }
 }
 
-fn run_together(background: &[Job], foreground: &[Job]) -> Result<Vec<Row>> {
-    let run_all = |jobs: &[Job]| Vec::from_iter(jobs.iter().map(Job::run));
-    let (mut rows, waited) = in_parallel(
-        || run_all(background),
+fn run_all(jobs: &[Job]) -> Vec<Row> {
+    jobs.iter().map(Job::run).collect()
+}
+
+/// Runs `jobs`, which have this priority, at the same time as `foreground`.
+fn run_beside(
+    jobs: &[Job],
+    priority: Priority,
+    foreground: impl FnOnce() -> Result<Vec<Row>>,
+) -> Result<Vec<Row>> {
+    let is_in_background = priority != Priority::Normal && !jobs.is_empty();
+    let (mut rows, others) = in_parallel(
+        || run_all(jobs),
         || {
-            let rows = run_all(foreground);
-            if !foreground.is_empty() && !background.is_empty() {
+            let rows = foreground();
+            if is_in_background {
                 println!("==> waiting for the stages in the background");
             }
             rows
         },
     );
-    for runner in background.iter().filter_map(|job| job.runner.as_ref().ok()) {
-        runner.print_log()?;
+    if is_in_background {
+        jobs.iter().filter_map(|job| job.runner.as_ref().ok()).try_for_each(Runner::print_log)?;
     }
-    rows.extend(waited);
+    rows.extend(others?);
     Ok(rows)
 }
 
@@ -88,21 +112,17 @@ fn run_together(background: &[Job], foreground: &[Job]) -> Result<Vec<Row>> {
 struct Provided(Vec<Need>);
 
 impl Provided {
-    fn prepare(&mut self, stage: &'static Stage, in_background: bool) -> Job {
+    fn prepare(&mut self, stage: &'static Stage, priority: Priority) -> Job {
         let start = Instant::now();
         let runner = match stage.needs.iter().find_map(|need| need.obstacle()) {
             Some(obstacle) => Err(Outcome::Skipped(obstacle)),
-            None => self.runner(stage, in_background).map_err(|error| failure(stage, &error)),
+            None => self.runner(stage, priority).map_err(|error| failure(stage, &error)),
         };
         Job { stage, runner, preparation: start.elapsed() }
     }
 
-    fn runner(&mut self, stage: &Stage, in_background: bool) -> Result<Runner> {
-        let mut runner = if in_background {
-            Runner::in_background(stage.name)?
-        } else {
-            Runner::in_foreground(stage.name)?
-        };
+    fn runner(&mut self, stage: &Stage, priority: Priority) -> Result<Runner> {
+        let mut runner = Runner::named(stage.name, priority)?;
         for &need in stage.needs {
             if !self.0.contains(&need) {
                 need.provide()?;

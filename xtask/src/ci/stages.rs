@@ -14,13 +14,17 @@ use crate::support::shell::root;
 /// How a stage shares the machine when several stages run.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
-    /// Builds with Cargo, before the background takes Cargo's lock.
+    /// Runs before all others, and keeps the machine busy by itself.
+    Alone,
+    /// Only computes, and never takes Cargo's lock on the debug build. It gets the time that all phases below leave.
+    Fills,
+    /// Builds with Cargo, before `Computes` takes Cargo's lock.
     First,
     /// Only computes, so it runs in the background of `Waits`.
     Computes,
     /// Mostly waits for other programs.
     Waits,
-    /// Has timeouts that need an idle machine.
+    /// Has timeouts that a compiler beside it would break.
     Last,
 }
 
@@ -52,7 +56,7 @@ pub const STAGES: &[Stage] = &[
     Stage {
         name: "test",
         about: "the README's test command",
-        phase: Phase::First,
+        phase: Phase::Alone,
         needs: &[],
         commands: &["xtask test"],
     },
@@ -114,7 +118,7 @@ pub const STAGES: &[Stage] = &[
     Stage {
         name: "seeds",
         about: "more simulator seeds: with up to nine nodes, with Streams, with a mirror, and with a schema registry",
-        phase: Phase::Computes,
+        phase: Phase::Fills,
         needs: &[],
         commands: &[
             "xtask sim --nodes 1 --first 301 --seeds 450",

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use clap::Args;
 
-use super::runner::{Runner, in_parallel};
+use super::runner::{Priority, Runner, in_parallel};
 
 /// The two tests that are left out take minutes without optimization. `SIMULATOR_TESTS` runs them.
 const TESTS: &str = "cargo test --workspace --no-fail-fast -- \
@@ -26,7 +26,7 @@ impl Test {
         tests_built?;
         simulator_built?;
         // Many tests wait for timers, so the seeds run in the processor time that they leave.
-        let background = Runner::in_background("simulator")?;
+        let background = Runner::named("simulator", Priority::Low)?;
         let (simulated, tested) = in_parallel(
             || std::iter::once(SIMULATOR_TESTS).chain(SEEDS).try_for_each(|line| background.run(line)),
             || runner.run(TESTS).inspect(|()| println!("==> waiting for the simulator")),
