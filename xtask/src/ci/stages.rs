@@ -16,7 +16,7 @@ use crate::support::shell::root;
 pub enum Phase {
     /// Runs before all others, and keeps the machine busy by itself.
     Alone,
-    /// Only computes, and never takes Cargo's lock on the debug build. It gets the time that all phases below leave.
+    /// Gets the time that all phases below leave. It must not call Cargo, because it would hold Cargo's locks for long.
     Fills,
     /// Builds with Cargo, before `Computes` takes Cargo's lock.
     First,
@@ -43,6 +43,7 @@ pub enum Need {
     X86_64,
     /// `barnabas` as the tests have built it, with a clock that `chaos` can shift.
     Binary,
+    Simulator,
     CargoDeny,
     Go,
     Java,
@@ -50,13 +51,20 @@ pub enum Need {
     Python,
 }
 
-use Need::{Binary, CargoDeny, Go, Java, Node, Python, Root, X86_64};
+use Need::{Binary, CargoDeny, Go, Java, Node, Python, Root, Simulator, X86_64};
 
 pub const STAGES: &[Stage] = &[
     Stage {
+        name: "build",
+        about: "the Rust tests and the simulator compile",
+        phase: Phase::Alone,
+        needs: &[],
+        commands: &["xtask test --no-run"],
+    },
+    Stage {
         name: "test",
         about: "the README's test command",
-        phase: Phase::Alone,
+        phase: Phase::First,
         needs: &[],
         commands: &["xtask test"],
     },
@@ -119,19 +127,19 @@ pub const STAGES: &[Stage] = &[
         name: "seeds",
         about: "more simulator seeds: with up to nine nodes, with Streams, with a mirror, and with a schema registry",
         phase: Phase::Fills,
-        needs: &[],
+        needs: &[Simulator],
         commands: &[
-            "xtask sim --nodes 1 --first 301 --seeds 450",
-            "xtask sim --nodes 3 --first 251 --seeds 450",
-            "xtask sim --nodes 4 --seeds 10",
-            "xtask sim --nodes 5 --seeds 50",
-            "xtask sim --nodes 7 --seeds 10",
-            "xtask sim --nodes 9 --seeds 3",
-            "xtask sim --nodes 1 --streams --seeds 50",
-            "xtask sim --nodes 3 --streams --seeds 50",
-            "xtask sim --mirror --seeds 100",
-            "xtask sim --nodes 1 --first 1000000 --seeds 20",
-            "xtask sim --nodes 3 --first 1000000 --seeds 20",
+            "target/sim/simulator --nodes 1 --first 301 --seeds 450",
+            "target/sim/simulator --nodes 3 --first 251 --seeds 450",
+            "target/sim/simulator --nodes 4 --seeds 10",
+            "target/sim/simulator --nodes 5 --seeds 50",
+            "target/sim/simulator --nodes 7 --seeds 10",
+            "target/sim/simulator --nodes 9 --seeds 3",
+            "target/sim/simulator --nodes 1 --streams --seeds 50",
+            "target/sim/simulator --nodes 3 --streams --seeds 50",
+            "target/sim/simulator --mirror --seeds 100",
+            "target/sim/simulator --nodes 1 --first 1000000 --seeds 20",
+            "target/sim/simulator --nodes 3 --first 1000000 --seeds 20",
         ],
     },
     Stage {
@@ -225,6 +233,7 @@ impl Need {
         match self {
             Root | X86_64 => Ok(()),
             Binary => build_binary().map(drop),
+            Simulator => Runner::for_workspace().run("cargo build --profile sim --package simulator"),
             CargoDeny => install_cargo_deny(),
             Go => install::package("go", "golang-go"),
             Java => install::packages(&[("javac", "default-jdk-headless"), ("mvn", "maven")]),

@@ -13,7 +13,11 @@ const SIMULATOR_TESTS: &str = "cargo test --profile sim --package simulator --te
 const SEEDS: [&str; 2] = ["xtask sim --nodes 1 --seeds 300", "xtask sim --nodes 3 --seeds 250"];
 
 #[derive(Args)]
-pub struct Test {}
+pub struct Test {
+    /// Only build the tests and the simulator
+    #[arg(long)]
+    no_run: bool,
+}
 
 impl Test {
     pub fn run(self) -> Result<()> {
@@ -25,6 +29,9 @@ impl Test {
         );
         tests_built?;
         simulator_built?;
+        if self.no_run {
+            return Ok(());
+        }
         // Many tests wait for timers, so the seeds run in the processor time that they leave.
         let background = Runner::named("simulator", Priority::Low)?;
         let (simulated, tested) = in_parallel(
