@@ -221,9 +221,13 @@ def test_a_server_behind_a_proxy_that_matches_etags_only_without_quotes(kafka, w
         return found
 
     mock.answer = answer
-    produce_numbers(kafka, name, 6)
+    produce_numbers(kafka, name, 2)
     proxy = {"store.url": f"http://127.0.0.1:{free_port()}", "s3.proxy.url": mock.url.replace("//", "//ann:a%40b@")}
     worker.run_connector(name, mock.config | NUMBERS | proxy | {"topics": name})
+    # Files that are finished together share one write of the marker, and the first write has no If-Match.
+    for files in (1, 2):
+        wait_for(files, mock.files)
+        produce_numbers(kafka, name, 2, first=2 * files)
     assert numbers(wait_for(3, mock.files)) == list(range(6))
     assert len(refused) == 1
     assert mock.requests[0].headers["proxy-authorization"] == "Basic YW5uOmFAYg=="
