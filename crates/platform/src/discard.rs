@@ -129,18 +129,12 @@ mod tests {
         assert_eq!(sizes.map(|size| waiting_max(size, u64::MAX)), [0, 2048, 2048, 4096]);
     }
 
+    /// tmpfs stands in for NFS, which a test cannot mount.
     #[test]
-    #[ignore = "needs TMPDIR on NFS or FUSE"]
-    fn files_that_wait_to_be_closed_do_not_keep_their_directory() {
-        let root = tempfile::tempdir().unwrap();
-        for round in 0..500 {
-            let partition = root.path().join(format!("a-{round}"));
-            fs::create_dir(&partition).unwrap();
-            for name in 0..10 {
-                File::create(partition.join(name.to_string())).unwrap().set_len(LARGE_FILE_BYTES).unwrap();
-            }
-            directory(&partition).unwrap();
-        }
+    fn a_file_of_another_file_system_is_not_kept_open() {
+        let file = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+        file.as_file().set_len(LARGE_FILE_BYTES).unwrap();
+        assert!(open_for_closer(file.path()).is_none());
     }
 
     #[test]
