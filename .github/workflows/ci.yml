@@ -22,10 +22,11 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, lint, docs, features, api, deny, seeds, interop, console, library, connectors, clients]
+        stage: [test, lint, docs, features, api, deny, seeds, interop, console, library, connectors, clients, cost]
         options: [--init]
-        # These two create namespaces and mount file systems.
+        # These create namespaces and mount file systems.
         include:
+          - { stage: recipes, options: --init --privileged }
           - { stage: packages, options: --init --privileged }
           - { stage: chaos, options: --init --privileged }
     # The stages install Debian's packages, as root. The Rust version is `rust-version` of Cargo.toml.
