@@ -182,6 +182,7 @@ impl Driver {
         }
     }
 
+    /// Not `Admin::describe_streams_group`, whose retries would hold up the next heartbeat.
     async fn describe(
         &mut self,
         request: &StreamsGroupDescribeRequest,
