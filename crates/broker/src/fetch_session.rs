@@ -21,7 +21,7 @@ use actor::message::WorkId;
 use platform::{Planted, Time, is_planted};
 use protocol::ErrorCode;
 
-/// A session that has been idle for longer than this may be evicted in favour of any new session.
+/// A session that has been idle for longer than this expires, and may be evicted in favour of any new session.
 const EVICTION_MS: u64 = 120_000;
 /// A fetch also reads the idle partitions if that was last done this long ago. A result can change although its partition
 /// does not: a replica may have come into the consumer's rack, for example.
@@ -268,6 +268,19 @@ impl FetchSessions {
         session.used_ms = now.monotonic_ms();
         self.leftovers.fetches.extend(session.waiting.take());
         Ok((FetchKind::Incremental { session: id }, session.begin_fetch(now.monotonic_ms(), watch)))
+    }
+
+    /// Removes the sessions that are no longer used. Their clients may have died, or have tried to close them through a new
+    /// connection to another shard.
+    pub fn expire(&mut self, now: Time) {
+        let is_abandoned = |session: &Session| {
+            session.waiting.is_none() && now.monotonic_ms().saturating_sub(session.used_ms) > EVICTION_MS
+        };
+        let abandoned = self.sessions.iter().filter(|(_, session)| is_abandoned(session));
+        let ids: Vec<i32> = abandoned.map(|(id, _)| *id).collect();
+        for id in ids {
+            self.remove(id);
+        }
     }
 
     pub fn take_leftovers(&mut self) -> Leftovers {

@@ -105,6 +105,11 @@ pub(super) fn join_unauthorized(shard: &mut Shard, wait: &mut FetchWait) {
     }
 }
 
+pub(crate) fn expire_sessions(shard: &mut Shard, turn: &mut Turn) {
+    shard.requests.sessions.expire(turn.now);
+    clean_up(shard, turn);
+}
+
 /// Cleans up after sessions that were closed or evicted, and after fetches that a newer one has overtaken.
 pub(super) fn clean_up(shard: &mut Shard, turn: &mut Turn) {
     let leftovers = shard.requests.sessions.take_leftovers();

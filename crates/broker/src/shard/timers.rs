@@ -7,6 +7,7 @@ use actor::message::CheckpointKind;
 use platform::{Planted, is_planted};
 
 use super::{Shard, Turn};
+use crate::handlers::session_fetch;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -27,7 +28,7 @@ enum Kind {
     SyncReport,
 }
 
-/// How often the shard checks for files that are due to be removed.
+/// How often the shard checks for files that are due to be removed. Other chores share that wake-up.
 const REMOVE_FILES_MS: i64 = 10_000;
 
 #[derive(Default)]
@@ -137,6 +138,7 @@ impl Shard {
                     self.remove_kept_records(turn);
                     self.add_missing_partitions(turn);
                     self.retry_directory_copies(turn);
+                    session_fetch::expire_sessions(self, turn);
                 }
                 Kind::RemoveNextFiles => self.remove_next_files(turn),
                 Kind::FlushByTime => self.flush_by_time(turn),

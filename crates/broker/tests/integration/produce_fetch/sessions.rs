@@ -116,6 +116,10 @@ fn start(mut node: Node) -> (Node, Consumer) {
     (node, consumer)
 }
 
+fn count_watches(node: &Node) -> usize {
+    node.shards.iter().map(|shard| shard.session_watch_count()).sum()
+}
+
 fn errors(response: &FetchResponse) -> Vec<ErrorCode> {
     fetched_values(response).into_iter().map(|(_, error, _)| error.into()).collect()
 }
@@ -245,8 +249,7 @@ fn records_of_a_forgotten_partition_do_not_delay_those_of_another() {
 fn watches_end_with_their_topic_or_their_session() {
     for deletes_topic in [true, false] {
         let (mut node, mut consumer) = start(Node::new(3));
-        let count = |node: &Node| node.shards.iter().map(|shard| shard.session_watch_count()).sum::<usize>();
-        assert_eq!(count(&node), PARTITIONS as usize);
+        assert_eq!(count_watches(&node), PARTITIONS as usize);
         if deletes_topic {
             node.delete_topic(consumer.topic_id);
         } else {
@@ -254,7 +257,7 @@ fn watches_end_with_their_topic_or_their_session() {
             consumer.send(&mut node, 0);
         }
         node.run();
-        assert_eq!(count(&node), 0, "{deletes_topic}");
+        assert_eq!(count_watches(&node), 0, "{deletes_topic}");
     }
 }
 
@@ -317,4 +320,26 @@ fn a_consumer_that_is_gone_costs_two_messages_for_each_partition_at_most() {
         }
     }
     assert_eq!(node.urgent_messages, 2 * elsewhere);
+}
+
+#[test]
+fn a_session_expires_unless_it_fetches_or_waits() {
+    let (mut node, mut idle) = start(Node::new(3));
+    let [mut busy, mut waiting] = [1, 2].map(|shard| {
+        let connection = node.connect(shard);
+        Consumer::new(&mut node, connection, idle.topic_id)
+    });
+    waiting.send(&mut node, 600_000);
+    for (pause_ms, sessions) in [(100_000, 3), (30_000, 2)] {
+        node.pass(pause_ms);
+        busy.send(&mut node, 1);
+        node.pass(1);
+        busy.receive(&mut node).expect("the time is up");
+        assert_eq!(count_watches(&node), sessions * PARTITIONS as usize);
+    }
+    assert!(waiting.receive(&mut node).is_none());
+    idle.send(&mut node, 1);
+    node.run();
+    let response = fetched(node.take_reply(idle.connection).expect("answered"));
+    assert_eq!(ErrorCode::from(response.error_code), ErrorCode::FetchSessionIdNotFound);
 }
