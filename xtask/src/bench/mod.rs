@@ -3,12 +3,14 @@
 
 mod balancing;
 mod broker;
+mod chart;
 mod client;
 mod connect;
 mod connectors;
 mod console;
 mod instructions;
 mod mirror;
+mod page_charts;
 mod queues;
 mod services;
 mod streams;
@@ -39,13 +41,15 @@ pub struct Bench {
 enum Command {
     /// Take a cluster under load from three brokers to six and back
     Balancing(balancing::BalancingBench),
+    /// Draw the charts of the pages in docs/benchmarks again, after you have changed their figures
+    Charts,
     /// Compare the instructions of a Produce and a Fetch request with the expected counts, as CI does
     Instructions(instructions::InstructionBench),
     /// Measure a mirror beside Java's MirrorMaker 2
     Mirror(mirror::MirrorBench),
     /// Compare the Rust client with rdkafka, in records per CPU-second of the client: docs/benchmarks/rust-client.md
     Client(client::ClientBench),
-    /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/connect/offsets-and-errors.md
+    /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/benchmarks/connect.md
     Connect(connect::ConnectBench),
     /// Measure the delay of PostgreSQL's changes, or the database sink beside Debezium's
     Connectors(connectors::ConnectorBench),
@@ -69,6 +73,7 @@ impl Bench {
         match self.command {
             None => self.broker.run(),
             Some(Command::Balancing(command)) => command.run(),
+            Some(Command::Charts) => page_charts::run(),
             Some(Command::Instructions(command)) => command.run(),
             Some(Command::Mirror(command)) => command.run(),
             Some(Command::Client(command)) => command.run(),
