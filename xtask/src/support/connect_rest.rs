@@ -16,7 +16,11 @@ pub fn request(address: &str, method: &str, path: &str, body: &str) -> Result<Va
     socket.write_all(format!("{method} {path} HTTP/1.0\r\n{headers}\r\n\r\n{body}").as_bytes())?;
     let mut response = String::new();
     socket.read_to_string(&mut response)?;
-    ensure!(matches!(response.split(' ').nth(1), Some("200" | "201")), "the worker answered {response}");
+    let status = response.split(' ').nth(1);
+    if status == Some("204") {
+        return Ok(Value::Null);
+    }
+    ensure!(matches!(status, Some("200" | "201")), "the worker answered {response}");
     Ok(serde_json::from_str(response.split_once("\r\n\r\n").context("the answer has no body")?.1)?)
 }
 

@@ -13,12 +13,14 @@ use anyhow::{Result, ensure};
 use clap::Args;
 use serde_json::json;
 
-use crate::support::connect_rest::running_tasks;
+use super::warm_up::warm_up;
+use crate::support::connect_rest::{request, running_tasks};
 use crate::support::subject::{self, Kind};
 use worker::{Stand, Worker};
 
 const MEASUREMENTS: [&str; 6] = ["same-records", "json", "string", "memory", "idle", "start"];
 const LINE_BYTES: u64 = 100;
+const WARM_UP_LINES: u64 = 500_000;
 const STARTS: usize = 3;
 const IDLE_CONNECTORS: usize = 170;
 const IDLE_TIME: Duration = Duration::from_secs(30);
@@ -90,10 +92,26 @@ fn until_copied(stand: &Stand, worker: &mut Worker, name: &str, count: u64) -> R
     worker.until("the last line", |_| Ok(fs::metadata(&output)?.len() >= count * LINE_BYTES))
 }
 
-/// The processor time counts from the first REST answer on, so that it leaves out the start of the JVM.
+/// Copies other files with the same converter first, so that the measurement leaves out the JIT compilers.
+fn warm_up_worker(stand: &Stand, worker: &mut Worker, converter: &str) -> Result<()> {
+    let mut passes = 0;
+    warm_up(&[worker.process_id()], || {
+        passes += 1;
+        let name = format!("warm-up-{passes}");
+        write_lines(stand, &name, WARM_UP_LINES)?;
+        copy(stand, worker, &name, converter)?;
+        until_copied(stand, worker, &name, WARM_UP_LINES)?;
+        for connector in ["source", "sink"] {
+            request(&worker.address, "DELETE", &format!("/connectors/{name}-{connector}"), "")?;
+        }
+        Ok(())
+    })
+}
+
 fn speed(stand: &Stand, converter: &str, records: u64) -> Result<String> {
     write_lines(stand, "lines", records)?;
     let mut worker = stand.worker()?;
+    warm_up_worker(stand, &mut worker, converter)?;
     let (start, before) = (Instant::now(), worker.cpu_seconds()?);
     copy(stand, &worker, "lines", converter)?;
     until_copied(stand, &mut worker, "lines", records)?;

@@ -117,6 +117,10 @@ impl Worker {
         Ok(())
     }
 
+    pub fn process_id(&self) -> u32 {
+        self.process.id()
+    }
+
     pub fn cpu_seconds(&self) -> Result<f64> {
         cpu_seconds(self.process.id())
     }
