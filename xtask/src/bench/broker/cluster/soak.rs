@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::thread;
+use std::time::Duration;
 
 use anyhow::{Result, anyhow, ensure};
 use clap::Args;
@@ -13,6 +14,7 @@ use testkit::free_port;
 use super::mix;
 use super::nodes::Cluster;
 use crate::bench::broker::run::{Bench, Sizes};
+use crate::bench::chart::median;
 use crate::support::program::{self, Program};
 use crate::support::quorum_nodes::{THREE, call};
 use crate::support::shell::root;
@@ -22,7 +24,7 @@ use crate::support::{install, log_files};
 /// The memory is the anonymous part, because pages of the binary that the kernel reclaims could hide a leak.
 const FIGURES: [&str; 4] = ["brokers (MiB)", "connector (MiB)", "open files", "p99 (ms)"];
 /// How much each figure may grow from the second quarter of the run to the last. The first quarter fills caches and logs.
-const GROWTH_MAX: [f64; 4] = [1.1, 1.1, 1.1, 1.5];
+const GROWTH_MAX: [f64; 4] = [1.05, 1.05, 1.05, 1.5];
 /// Short times, so that segments are rolled, uploaded, cleaned and deleted many times.
 const TOPICS: [&str; 3] = [
     "bench --partitions 200 --config remote.storage.enable=true --config segment.ms=60000 \
@@ -77,13 +79,10 @@ impl Soak {
         println!("| Minute | {} |\n|--|--|--|--|--|", FIGURES.join(" | "));
         let mut samples = Vec::new();
         for minute in 1..=self.minutes {
-            let p99_ms = run_one_minute(&bench, &address)?;
+            let sample = run_one_minute(&bench, &address, || usage(&cluster, &connector));
             connector.check()?;
             worker.check()?;
-            let brokers_kib: Result<u64> = cluster.subjects().map(|node| node.anonymous_kib()).sum();
-            let files: Result<usize> = cluster.subjects().map(|node| node.open_files()).sum();
-            let connector_kib = anonymous_kib(connector.process.id())?;
-            let sample = [brokers_kib? as f64 / 1024.0, connector_kib as f64 / 1024.0, files? as f64, p99_ms];
+            let sample = sample?;
             println!("| {minute} | {} |", sample.map(|figure| format!("{figure:.1}")).join(" | "));
             samples.push(sample);
         }
@@ -94,8 +93,16 @@ impl Soak {
     }
 }
 
-/// Returns the p99 of the mix in milliseconds.
-fn run_one_minute(bench: &Bench, address: &str) -> Result<f64> {
+/// The figures other than the p99.
+fn usage(cluster: &Cluster, connector: &Program) -> Result<[f64; 3]> {
+    let brokers_kib: Result<u64> = cluster.subjects().map(|node| node.anonymous_kib()).sum();
+    let files: Result<usize> = cluster.subjects().map(|node| node.open_files()).sum();
+    let connector_kib = anonymous_kib(connector.process.id())?;
+    Ok([brokers_kib? as f64 / 1024.0, connector_kib as f64 / 1024.0, files? as f64])
+}
+
+/// Returns the minute's figures. Those of `usage` are medians, because the rolls of each minute briefly triple the open files.
+fn run_one_minute(bench: &Bench, address: &str, usage: impl Fn() -> Result<[f64; 3]>) -> Result<[f64; 4]> {
     let options = [
         ("tls", "true"),
         ("topic", "orders"),
@@ -107,9 +114,16 @@ fn run_one_minute(bench: &Bench, address: &str) -> Result<f64> {
     let options = options.map(|(name, value)| (name, value.to_owned()));
     thread::scope(|scope| {
         let transactions = scope.spawn(|| bench.load_anywhere(address, "commit", &options));
-        let seen = mix::load(bench, address, "mix", 60);
+        let mix = scope.spawn(|| mix::load(bench, address, "mix", 60));
+        let mut usages = Vec::new();
+        while !mix.is_finished() {
+            usages.push(usage()?);
+            thread::sleep(Duration::from_secs(1));
+        }
         transactions.join().map_err(|_| anyhow!("the thread of the transactions has panicked"))??;
-        Ok(seen?.number("p99")? / 1000.0)
+        let seen = mix.join().map_err(|_| anyhow!("the thread of the mix has panicked"))??;
+        let [brokers, connector, files] = [0, 1, 2].map(|at| median_of(&usages, at));
+        Ok([brokers, connector, files, seen.number("p99")? / 1000.0])
     })
 }
 
@@ -171,17 +185,16 @@ fn check_all_have_worked(bench: &Bench, cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
+fn median_of<const N: usize>(samples: &[[f64; N]], column: usize) -> f64 {
+    median(&Vec::from_iter(samples.iter().map(|sample| sample[column])))
+}
+
 fn check_flat(samples: &[[f64; 4]]) -> Result<()> {
     let quarter = samples.len() / 4;
     let mut grown = Vec::new();
     for (at, name) in FIGURES.into_iter().enumerate() {
-        let median = |part: &[[f64; 4]]| {
-            let mut figures = Vec::from_iter(part.iter().map(|sample| sample[at]));
-            figures.sort_by(f64::total_cmp);
-            figures[figures.len() / 2]
-        };
-        let early = median(&samples[quarter..2 * quarter]);
-        let late = median(&samples[samples.len() - quarter..]);
+        let early = median_of(&samples[quarter..2 * quarter], at);
+        let late = median_of(&samples[samples.len() - quarter..], at);
         println!("{name}: {early:.1} in the second quarter, {late:.1} in the last");
         if late > early * GROWTH_MAX[at] {
             grown.push(name);
