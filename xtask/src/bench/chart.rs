@@ -26,7 +26,8 @@ pub fn svg(heading: &str, bars: &[Bar<'_>]) -> String {
          <text x=\"16\" y=\"22\" font-size=\"15\">{heading}, same machine, same run</text>\n"
     );
     for power in -2..=6 {
-        let (x, times) = (place(2f64.powi(power)), 2f64.powi(power));
+        let times = 2f64.powi(power);
+        let x = place(times);
         let color = if power == 0 { "#333" } else { "#ddd" };
         let _ =
             writeln!(svg, "<line x1=\"{x:.0}\" y1=\"50\" x2=\"{x:.0}\" y2=\"{height}\" stroke=\"{color}\"/>");
@@ -38,7 +39,8 @@ pub fn svg(heading: &str, bars: &[Bar<'_>]) -> String {
         let y = row * ROW + 54;
         let (low, high) =
             ratios.iter().fold((f64::INFINITY, 0f64), |(low, high), &r| (low.min(r), high.max(r)));
-        let (x, one) = (place(median(ratios)), place(1.0));
+        let x = place(median(ratios));
+        let one = place(1.0);
         let color = if x >= one { "#2b7a4b" } else { "#b3472f" };
         let _ =
             writeln!(svg, "<text x=\"{}\" y=\"{}\" text-anchor=\"end\">{name}</text>", LEFT - 10.0, y + 14);
@@ -48,7 +50,9 @@ pub fn svg(heading: &str, bars: &[Bar<'_>]) -> String {
             x.min(one),
             (x - one).abs().max(1.0)
         );
-        let (from, to, middle) = (place(low), place(high), y + 9);
+        let from = place(low);
+        let to = place(high);
+        let middle = y + 9;
         let _ = writeln!(
             svg,
             "<line x1=\"{from:.0}\" y1=\"{middle}\" x2=\"{to:.0}\" y2=\"{middle}\" stroke=\"#111\" stroke-width=\"2\"/>"
