@@ -13,7 +13,7 @@ use crate::handlers::session_fetch;
 enum Kind {
     Retention,
     ExpireProducers,
-    RemoveFiles,
+    Housekeeping,
     RemoveNextFiles,
     FlushByTime,
     RecoveryPoints,
@@ -28,8 +28,8 @@ enum Kind {
     SyncReport,
 }
 
-/// How often the shard checks for files that are due to be removed. Other chores share that wake-up.
-const REMOVE_FILES_MS: i64 = 10_000;
+/// The interval of the tasks that are not urgent, such as removing files. They share one wake-up.
+const HOUSEKEEPING_MS: i64 = 10_000;
 
 #[derive(Default)]
 pub(crate) struct Timers {
@@ -89,7 +89,7 @@ impl Shard {
         for kind in [
             Kind::Retention,
             Kind::ExpireProducers,
-            Kind::RemoveFiles,
+            Kind::Housekeeping,
             Kind::RecoveryPoints,
             Kind::LogStarts,
             Kind::HighWatermarks,
@@ -105,7 +105,7 @@ impl Shard {
         let after_ms = match kind {
             Kind::Retention => settings.log_retention_check_interval_ms,
             Kind::ExpireProducers => i64::from(settings.producer_id_expiration_check_interval_ms),
-            Kind::RemoveFiles => REMOVE_FILES_MS,
+            Kind::Housekeeping => HOUSEKEEPING_MS,
             Kind::RecoveryPoints => settings.log_flush_offset_checkpoint_interval_ms,
             Kind::LogStarts => settings.log_flush_start_offset_checkpoint_interval_ms,
             Kind::HighWatermarks => settings.replica_high_watermark_checkpoint_interval_ms,
@@ -133,7 +133,7 @@ impl Shard {
             match kind {
                 Kind::Retention => self.apply_retention(turn),
                 Kind::ExpireProducers => self.expire_producers(turn),
-                Kind::RemoveFiles => {
+                Kind::Housekeeping => {
                     self.remove_files(turn);
                     self.remove_kept_records(turn);
                     self.add_missing_partitions(turn);
