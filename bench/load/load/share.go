@@ -20,6 +20,7 @@ type shareConsumer struct {
 	group, member string
 	topic         [16]byte
 	epoch         int32
+	maxBytes      int32
 	accepted      []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch
 }
 
@@ -48,6 +49,8 @@ func joinShareGroup(s settings) []*shareConsumer {
 	consumers, joined := make([]*shareConsumer, s.connections), make(chan struct{})
 	for i := range consumers {
 		consumers[i] = &shareConsumer{line: dialQueue(s), group: group, member: fmt.Sprintf("member-%015d", i)}
+		// Kafka goes through every batch within this limit, however few it delivers. Java's 50 MiB would slow it down.
+		consumers[i].maxBytes = int32(2 * s.take * s.recordBytes)
 		go func() {
 			consumers[i].join(s.topic)
 			joined <- struct{}{}
@@ -78,7 +81,7 @@ func (c *shareConsumer) fetch(take int, isStrict bool) (int64, []byte) {
 	partition := kmsg.ShareFetchRequestTopicPartition{AcknowledgementBatches: c.accepted}
 	request := kmsg.ShareFetchRequest{
 		Version: 2, GroupID: &c.group, MemberID: &c.member, ShareSessionEpoch: c.epoch,
-		MaxWaitMillis: 500, MinBytes: 1, MaxBytes: 50 << 20, MaxRecords: int32(take), BatchSize: int32(take),
+		MaxWaitMillis: 500, MinBytes: 1, MaxBytes: c.maxBytes, MaxRecords: int32(take), BatchSize: int32(take),
 		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: c.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{partition}}},
 	}
 	if isStrict {

@@ -14,7 +14,16 @@ const TIME_MAX: Duration = Duration::from_secs(90);
 const PASSES_MAX: usize = 24;
 
 /// Repeats `pass` while the JIT compilers of these processes work. Without a JVM, it runs once.
-pub fn warm_up<T>(processes: &[u32], mut pass: impl FnMut() -> Result<T>) -> Result<()> {
+pub fn warm_up<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> Result<()> {
+    warm_up_within(TIME_MAX, processes, pass)
+}
+
+/// Like `warm_up`, with another time limit.
+pub fn warm_up_within<T>(
+    limit: Duration,
+    processes: &[u32],
+    mut pass: impl FnMut() -> Result<T>,
+) -> Result<()> {
     let began = Instant::now();
     for passes in 1.. {
         let before = Usage::of(processes)?;
@@ -24,7 +33,7 @@ pub fn warm_up<T>(processes: &[u32], mut pass: impl FnMut() -> Result<T>) -> Res
         if share < COMPILER_SHARE_MAX {
             break;
         }
-        if passes == PASSES_MAX || began.elapsed() > TIME_MAX {
+        if passes == PASSES_MAX || began.elapsed() > limit {
             println!("    the JIT compilers still take {:.0} % after the warm-up", share * 100.0);
             break;
         }
