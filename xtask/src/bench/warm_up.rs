@@ -10,6 +10,7 @@ use crate::support::subject::cpu_seconds;
 /// A JVM is warm when its compilers take less than this part of its CPU time.
 const COMPILER_SHARE_MAX: f64 = 0.05;
 const TIME_MAX: Duration = Duration::from_secs(90);
+const LONGER_TIME_MAX: Duration = Duration::from_secs(240);
 /// This bounds the disk space of a load that produces.
 const PASSES_MAX: usize = 24;
 
@@ -18,12 +19,12 @@ pub fn warm_up<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> Result<
     warm_up_within(TIME_MAX, processes, pass)
 }
 
-/// Like `warm_up`, with another time limit.
-pub fn warm_up_within<T>(
-    limit: Duration,
-    processes: &[u32],
-    mut pass: impl FnMut() -> Result<T>,
-) -> Result<()> {
+/// For Kafka's share groups and tiered storage, which need more time than its other parts.
+pub fn warm_up_longer<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> Result<()> {
+    warm_up_within(LONGER_TIME_MAX, processes, pass)
+}
+
+fn warm_up_within<T>(limit: Duration, processes: &[u32], mut pass: impl FnMut() -> Result<T>) -> Result<()> {
     let began = Instant::now();
     for passes in 1.. {
         let before = Usage::of(processes)?;

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::MeasuredSystem;
 use super::loads::broker;
-use super::run::{Bench, Figure, less, measured};
+use super::run::{Bench, Figure, less, measured, warm_up};
 
 /// The default of `group.consumer.heartbeat.interval.ms`, in microseconds.
 const HEARTBEAT_US: f64 = 5e6;
@@ -23,8 +23,8 @@ pub fn many_members(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>>
     let count = bench.sizes.members;
     let subject = broker(bench, &settings, count)?;
     let run = || bench.load(&settings.bootstrap(), "consumers", &options(count, count));
-    // The first run creates the internal topic, and lets Java compile its code.
-    run()?;
+    // This also creates the internal topic.
+    warm_up(&subject, run)?;
     let (seen, cpu) = measured(&subject, run)?;
     subject.stop()?;
     Ok(vec![
@@ -40,7 +40,7 @@ pub fn many_groups(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> 
     let subject = broker(bench, &settings, OFFSETS_PER_GROUP)?;
     let run = |load, count| bench.load(&settings.bootstrap(), load, &options(count, OFFSETS_PER_GROUP));
     let before_kib = subject.resident_kib()?;
-    let (_, cpu) = measured(&subject, || run("groups", bench.sizes.groups))?;
+    run("groups", bench.sizes.groups)?;
     let added_mib = subject.resident_kib()?.saturating_sub(before_kib) as f64 / 1024.0;
     subject.stop()?;
     let start = Instant::now();
@@ -49,9 +49,5 @@ pub fn many_groups(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> 
     run("offsets", 500)?;
     let milliseconds = start.elapsed().as_secs_f64() * 1000.0;
     subject.stop()?;
-    Ok(vec![
-        less("broker CPU", cpu, "s"),
-        less("resident, added", added_mib, "MiB"),
-        less("start to all groups", milliseconds, "ms"),
-    ])
+    Ok(vec![less("resident, added", added_mib, "MiB"), less("start to all groups", milliseconds, "ms")])
 }

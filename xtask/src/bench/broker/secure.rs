@@ -119,7 +119,7 @@ pub fn logins(bench: &Bench, party: MeasuredSystem, key: &str) -> Result<Vec<Fig
     };
     bench.load(&broker.subject.settings.bootstrap(), "adduser", &[])?;
     let options = |seconds: u64| [("connections", "8".to_owned()), ("seconds", seconds.to_string())];
-    broker.load(bench, "logins", &options(bench.sizes.seconds))?;
+    warm_up(&broker.subject, || broker.load(bench, "logins", &options(bench.sizes.seconds)))?;
     let (seen, cpu) = broker.load(bench, "logins", &options(bench.sizes.seconds / 4 + 1))?;
     broker.subject.stop()?;
     Ok(figure(seen.number("count")? / cpu))

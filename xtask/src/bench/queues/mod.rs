@@ -7,13 +7,12 @@ mod rabbit;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::Value;
 
-use super::warm_up::warm_up_within;
+use super::warm_up::warm_up_longer;
 use crate::support::install;
 use crate::support::shell::root;
 use crate::support::subject::{self, JAVA_AS_SHIPPED, Kind, Settings, Subject};
@@ -22,8 +21,6 @@ use rabbit::Rabbit;
 const CONSUMERS: [usize; 3] = [1, 10, 100];
 /// Tasks a second in the load that measures latency.
 const RATE: usize = 1000;
-/// Kafka's share groups need longer than its other parts.
-const WARM_UP_MAX: Duration = Duration::from_secs(240);
 /// One read of the backlog is too short for a pass of the warm-up.
 const READS_PER_PASS: usize = 4;
 
@@ -99,7 +96,7 @@ impl QueueBench {
             let rivals = [ours, kafka, rabbit];
             for rival in rivals {
                 let pass = || rival.run(client, "-connections 10 -seconds 10");
-                warm_up_within(WARM_UP_MAX, &[rival.process], pass)?;
+                warm_up_longer(&[rival.process], pass)?;
             }
             for (name, rate) in [("tasks", 0), ("latency", RATE)].into_iter().filter(|(name, _)| wants(name))
             {
@@ -115,7 +112,7 @@ impl QueueBench {
         for rival in [ours, kafka] {
             Rival { load: "fill", ..rival }.run(client, &options(10))?;
             let read = |_| Rival { load: "backlog", ..rival }.run(client, &options(10)).map(drop);
-            warm_up_within(WARM_UP_MAX, &[rival.process], || (0..READS_PER_PASS).try_for_each(read))?;
+            warm_up_longer(&[rival.process], || (0..READS_PER_PASS).try_for_each(read))?;
         }
         let ordinary = Rival { name: "Barnabas, ordinary consumer", load: "ordinary", ..ours };
         let rivals = [Rival { load: "backlog", ..ours }, Rival { load: "backlog", ..kafka }, ordinary];

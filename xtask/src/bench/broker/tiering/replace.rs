@@ -42,7 +42,7 @@ pub fn measure(setup: &Setup<'_>) -> Result<Vec<Figure>> {
     nodes.add_broker(&folder.join("2"))?;
     let start = Instant::now();
     wait_for_in_sync_replicas(&mut nodes, &address, 2)?;
-    Ok(vec![less("start of an empty broker to all replicas in sync", start.elapsed().as_secs_f64(), "s")])
+    Ok(vec![less("empty broker to all replicas in sync", start.elapsed().as_secs_f64(), "s")])
 }
 
 fn wait_for_in_sync_replicas(nodes: &mut Nodes, address: &str, count: usize) -> Result<()> {

@@ -7,8 +7,10 @@ use anyhow::{Result, anyhow, ensure};
 
 use super::setup::{EXPIRING, PARTITIONS, Setup, TIERED, wait_until_deleted};
 use crate::bench::broker::loads::GIB;
-use crate::bench::broker::run::{Figure, Seen, less, measured, more};
+use crate::bench::broker::run::{Figure, Seen, less, measured, more, warm_up};
+use crate::bench::warm_up::warm_up_longer;
 use crate::support::install::quietly;
+use crate::support::quorum_nodes::call;
 use crate::support::subject::Subject;
 use crate::support::topic::Topic;
 
@@ -24,8 +26,7 @@ struct Run<'a> {
 pub fn measure(setup: &Setup<'_>) -> Result<Vec<Figure>> {
     let mut run = Run { setup, subject: setup.start()?, figures: Vec::new() };
     let bytes = setup.bench.sizes.bytes;
-    run.fill("warm-up", TIERED, bytes / 4)?;
-    run.load("catchup", "warm-up", &[])?;
+    run.warm_up(bytes / 4)?;
     run.fill("unread", TIERED, bytes / 8)?;
     let first_ms = run.load("firstbytes", "unread", &[])?.number("p50")? / 1000.0;
     run.upload(bytes)?;
@@ -56,13 +57,27 @@ impl Run<'_> {
         Ok(cpu)
     }
 
+    /// Each pass has new topics, so that no cache holds their records.
+    fn warm_up(&self, bytes: u64) -> Result<()> {
+        let mut passes = 0;
+        warm_up_longer(&[self.subject.process.id()], || {
+            passes += 1;
+            let topic = format!("warm-up-{passes}");
+            self.fill(&format!("{topic}-expiring"), EXPIRING, bytes / 2)?;
+            self.fill(&topic, TIERED, bytes)?;
+            self.load("catchup", &topic, &[])?;
+            // Kafka runs periodic tasks for each tiered partition, which would count in the figures.
+            call(&self.subject.settings.bootstrap(), "kafka-topics --delete --topic warm-up-.*")
+        })
+    }
+
     fn upload(&mut self, bytes: u64) -> Result<()> {
         let gib = bytes as f64 / GIB;
         let plain = self.fill("expiring", EXPIRING, bytes)? / gib;
         let requests = self.requests()?;
         let tiered = self.fill(HISTORY, TIERED, bytes)? / gib;
         self.figures.push(less("CPU to produce without tiering", plain, "s/GiB"));
-        self.figures.push(less("CPU to upload, beyond that", tiered - plain, "s/GiB"));
+        self.figures.push(less("CPU to produce and upload", tiered, "s/GiB"));
         self.add_requests("requests to upload", requests, gib)
     }
 
@@ -81,7 +96,7 @@ impl Run<'_> {
         let seconds = self.setup.bench.sizes.seconds;
         self.create(LIVE, &[])?;
         self.load("create", LIVE, &[])?;
-        self.produce_p99_ms(seconds / 2 + 1)?;
+        warm_up(&self.subject, || self.produce_p99_ms(seconds / 2 + 1))?;
         let usual = self.produce_p99_ms(seconds)?;
         // The reader and the S3 server share the producer's processor. They must not delay the producer itself.
         if let Some(server) = &self.setup.s3 {
@@ -105,7 +120,7 @@ impl Run<'_> {
         self.figures.extend([
             less("produce p99, alone", usual, "ms"),
             less("produce p99, beside a catch-up reader", beside, "ms"),
-            less("produce p99, beside a reader against alone", beside / usual, "times"),
+            less("growth of the p99 beside that reader", beside / usual, "times"),
             more("catch-up rate, beside the producer", rate, "MiB/s"),
         ]);
         Ok(())
