@@ -19,7 +19,7 @@ pub fn warm_up<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> Result<
     warm_up_within(TIME_MAX, processes, pass)
 }
 
-/// For Kafka's share groups and tiered storage, which need more time than its other parts.
+/// For loads whose code a JVM is still compiling after the usual time.
 pub fn warm_up_longer<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> Result<()> {
     warm_up_within(LONGER_TIME_MAX, processes, pass)
 }

@@ -6,7 +6,8 @@ use anyhow::Result;
 
 use super::MeasuredSystem;
 use super::loads::broker;
-use super::run::{Bench, Figure, less, measured, warm_up};
+use super::run::{Bench, Figure, less, measured};
+use crate::bench::warm_up::warm_up_longer;
 
 /// The default of `group.consumer.heartbeat.interval.ms`, in microseconds.
 const HEARTBEAT_US: f64 = 5e6;
@@ -24,7 +25,7 @@ pub fn many_members(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>>
     let subject = broker(bench, &settings, count)?;
     let run = || bench.load(&settings.bootstrap(), "consumers", &options(count, count));
     // This also creates the internal topic.
-    warm_up(&subject, run)?;
+    warm_up_longer(&[subject.process.id()], run)?;
     let (seen, cpu) = measured(&subject, run)?;
     subject.stop()?;
     Ok(vec![

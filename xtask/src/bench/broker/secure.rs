@@ -12,6 +12,7 @@ use super::MeasuredSystem;
 use super::floor::Floor;
 use super::loads::{GIB, broker};
 use super::run::{Bench, Figure, Seen, less, measured, more, warm_up};
+use crate::bench::warm_up::warm_up_longer;
 use crate::support::install::{self, quietly};
 use crate::support::subject::{Subject, build_example};
 
@@ -119,7 +120,8 @@ pub fn logins(bench: &Bench, party: MeasuredSystem, key: &str) -> Result<Vec<Fig
     };
     bench.load(&broker.subject.settings.bootstrap(), "adduser", &[])?;
     let options = |seconds: u64| [("connections", "8".to_owned()), ("seconds", seconds.to_string())];
-    warm_up(&broker.subject, || broker.load(bench, "logins", &options(bench.sizes.seconds)))?;
+    let pass = || broker.load(bench, "logins", &options(bench.sizes.seconds));
+    warm_up_longer(&[broker.subject.process.id()], pass)?;
     let (seen, cpu) = broker.load(bench, "logins", &options(bench.sizes.seconds / 4 + 1))?;
     broker.subject.stop()?;
     Ok(figure(seen.number("count")? / cpu))
