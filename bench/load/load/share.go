@@ -49,7 +49,7 @@ func joinShareGroup(s settings) []*shareConsumer {
 	consumers, joined := make([]*shareConsumer, s.connections), make(chan struct{})
 	for i := range consumers {
 		consumers[i] = &shareConsumer{line: dialQueue(s), group: group, member: fmt.Sprintf("member-%015d", i)}
-		// Kafka goes through every batch within this limit, however few it delivers. Java's 50 MiB would slow it down.
+		// This is enough for the records of one fetch. Kafka was much slower in a run with Java's default of 50 MiB.
 		consumers[i].maxBytes = int32(2 * s.take * s.recordBytes)
 		go func() {
 			consumers[i].join(s.topic)
