@@ -31,6 +31,7 @@ mod replicated_sequences;
 mod replication;
 mod replication_random;
 mod share_groups;
+mod slow_flush;
 mod support;
 mod tiered;
 mod transactions;

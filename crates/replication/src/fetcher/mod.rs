@@ -23,6 +23,8 @@ use session::Session;
 /// The initial backoff after a fetch error. It is short, because many errors clear up as soon as the leader has the
 /// latest metadata. Each further error doubles the backoff, up to `backoff_us`.
 const INITIAL_BACKOFF_US: u64 = 10_000;
+/// How long a request waits for a held partition. That is enough for a sync, unless the disk is busy.
+const HELD_DELAY_US: u64 = 5_000;
 
 /// The `replica.fetch.*` settings, and the id of this node.
 #[derive(Clone, Copy, Debug)]
@@ -164,9 +166,8 @@ pub struct Fetcher {
     waiting: BTreeSet<(u64, TopicIdPartition)>,
     /// The partitions that are not fetched until the shard supplies their position again with `set`.
     held: BTreeSet<TopicIdPartition>,
-    /// The deadline until which the next request is delayed so that it can include the partitions in `held`. 0 if no
-    /// request is being delayed for that reason.
-    held_until_us: u64,
+    /// The time of the first `poll` after the latest `hold`.
+    held_since_us: Option<u64>,
     /// The partitions whose next request asks for the end or the start of the leader's log.
     seeking: BTreeSet<TopicIdPartition>,
     pending_request: Option<PendingRequest>,
@@ -185,7 +186,7 @@ impl Fetcher {
             changed: BTreeSet::new(),
             waiting: BTreeSet::new(),
             held: BTreeSet::new(),
-            held_until_us: 0,
+            held_since_us: None,
             seeking: BTreeSet::new(),
             pending_request: None,
             resume_at_us: 0,
@@ -301,25 +302,23 @@ impl Fetcher {
         self.changed.insert(*id);
         if wait == Wait::Held {
             self.held.insert(*id);
+            self.held_since_us = None;
         } else {
             self.held.remove(id);
         }
     }
 
-    /// True if the next request should be delayed until a held partition is released. A partition is usually held
-    /// because the shard is flushing its log, which does not take long. If the request were sent without that
-    /// partition, the leader might not respond for `wait_ms_max`, and producers to the partition would be stalled for
-    /// just as long. The delay itself is limited to `wait_ms_max`.
+    /// True if the next request should be delayed until a held partition is released, which usually happens after a
+    /// flush. The delay is short, because a slow flush must not stall the replication of the other partitions.
     fn waits_for_held(&mut self, now_us: u64) -> bool {
         if self.held.is_empty() {
-            self.held_until_us = 0;
+            self.held_since_us = None;
             return false;
         }
-        if self.held_until_us == 0 {
-            let wait_us = u64::try_from(self.settings.wait_ms_max).unwrap_or(0).saturating_mul(1000);
-            self.held_until_us = now_us.saturating_add(wait_us).max(1);
-        }
-        now_us < self.held_until_us
+        let since_us = *self.held_since_us.get_or_insert(now_us);
+        // A request without any partition would end the fetch session.
+        let are_all_held = self.held.len() == self.partitions.len();
+        are_all_held || now_us < since_us.saturating_add(HELD_DELAY_US)
     }
 
     /// Delays the next fetch of this partition after an error. The backoff grows with each consecutive error.
@@ -362,7 +361,8 @@ impl Fetcher {
         let wait = self.waiting.first().map(|(at, _)| *at);
         let has_work = self.partitions.values().any(|followed| followed.wait == Wait::None);
         let next = if has_work { Some(0) } else { wait };
-        let held_until = if self.held.is_empty() { 0 } else { self.held_until_us };
+        let held_since = if self.held.is_empty() { None } else { self.held_since_us };
+        let held_until = held_since.map_or(0, |since_us| since_us.saturating_add(HELD_DELAY_US));
         next.map(|at| at.max(self.resume_at_us).max(held_until))
     }
 

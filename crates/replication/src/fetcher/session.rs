@@ -85,10 +85,12 @@ impl Fetcher {
     }
 
     /// How long the leader may delay its response. The wait is capped so that it ends by the time the next waiting
-    /// partition is due to be fetched again.
+    /// partition is due to be fetched again. A held partition can be released at any moment, and then has to wait for
+    /// this response. That adds at most a quarter to the time for which it was held.
     fn wait_ms(&self, now_us: u64) -> i32 {
         let next = self.waiting.first().map_or(i32::MAX, |(at, _)| ms_until(now_us, *at).max(1));
-        self.settings.wait_ms_max.min(next)
+        let held = self.held_since_us.map_or(i32::MAX, |since_us| ms_until(since_us, now_us) / 4);
+        self.settings.wait_ms_max.min(next).min(held)
     }
 
     fn add_change(

@@ -275,25 +275,52 @@ fn there_is_no_request_without_a_partition_to_fetch() {
     assert_eq!((fetcher.poll(2_000_000, 77), fetcher.next_deadline_us()), (None, None));
 }
 
-#[test]
-fn requests_wait_for_held_partitions_for_a_limited_time() {
-    let mut fetcher = fetcher(2);
+/// A fetcher with a session, whose partition 0 is held.
+fn fetcher_with_a_held_partition(partitions: i32) -> Fetcher {
+    let mut fetcher = fetcher(partitions);
     fetch(&mut fetcher, 0);
     fetcher.on_fetched(0, answer(5, vec![good(0)]));
-    for (now, is_flushed) in [(1_000, true), (700_000, false)] {
-        fetcher.hold(&id(0));
-        assert_eq!((fetcher.poll(now, 77), fetcher.next_deadline_us()), (None, Some(now + 500_000)));
-        assert_eq!(fetcher.poll(now + 499_999, 77), None);
-        if is_flushed {
-            fetcher.set(id(0), &"t".into(), at(20));
-            assert_eq!(summary(&fetch(&mut fetcher, now + 2_000)), (5, 1, vec![(0, 20)], vec![]));
-        } else {
-            assert_eq!(summary(&fetch(&mut fetcher, now + 500_000)), (5, 2, vec![], vec![0]));
-        }
-        fetcher.on_fetched(now, answer(5, vec![]));
+    fetcher.hold(&id(0));
+    fetcher
+}
+
+#[test]
+fn a_request_waits_for_a_short_flush() {
+    let mut fetcher = fetcher_with_a_held_partition(2);
+    assert_eq!((fetcher.poll(1_000, 77), fetcher.next_deadline_us()), (None, Some(6_000)));
+    assert_eq!(fetcher.poll(5_999, 77), None);
+    fetcher.set(id(0), &"t".into(), at(20));
+    assert_eq!(fetcher.next_deadline_us(), Some(0));
+    let request = fetch(&mut fetcher, 5_999);
+    assert_eq!((summary(&request), request.max_wait_ms), ((5, 1, vec![(0, 20)], vec![]), 500));
+}
+
+#[test]
+fn a_slow_flush_does_not_stall_the_other_partitions() {
+    let mut fetcher = fetcher_with_a_held_partition(3);
+    assert_eq!(fetcher.poll(0, 77), None);
+    let request = fetch(&mut fetcher, 5_000);
+    assert_eq!((summary(&request), request.max_wait_ms), ((5, 1, vec![], vec![0]), 1));
+    for (now_us, wait_ms) in [(6_000, 1), (100_000, 25), (60_000_000, 500)] {
+        fetcher.on_fetched(now_us, answer(5, vec![]));
+        assert_eq!(fetch(&mut fetcher, now_us).max_wait_ms, wait_ms);
     }
-    assert_eq!(fetcher.next_deadline_us(), Some(1_200_000));
-    assert!(fetcher.poll(1_200_000, 77).is_some(), "the other partition is fetched");
+
+    // The waits are short again for the next flush.
+    fetcher.on_fetched(60_000_000, answer(5, vec![good(1)]));
+    fetcher.hold(&id(1));
+    assert_eq!(fetcher.poll(60_000_000, 77), None);
+    assert_eq!(fetch(&mut fetcher, 60_005_000).max_wait_ms, 1);
+}
+
+#[test]
+fn the_session_outlasts_a_slow_flush_of_all_partitions() {
+    let mut fetcher = fetcher_with_a_held_partition(1);
+    for now_us in [0, 2_000_000] {
+        assert_eq!((fetcher.poll(now_us, 77), fetcher.next_deadline_us()), (None, None));
+    }
+    fetcher.set(id(0), &"t".into(), at(20));
+    assert_eq!(summary(&fetch(&mut fetcher, 2_000_000)), (5, 1, vec![(0, 20)], vec![]));
 }
 
 #[test]

@@ -65,6 +65,8 @@ pub struct Cluster {
     pub uncached: BTreeMap<i32, u64>,
     /// The same for the ranges that it has begun to write, but keeps cached.
     pub written_back: BTreeMap<i32, u64>,
+    /// While this is `Some`, flushes are collected here and do not run.
+    held_flushes: Option<Vec<(i32, usize, Effect)>>,
     shards: u16,
     directories: usize,
     metadata_version: i16,
@@ -135,6 +137,7 @@ impl Cluster {
             settings,
             racks,
             bucket: Default::default(),
+            held_flushes: None,
             shards,
             directories,
             metadata_version,
@@ -461,6 +464,18 @@ impl Cluster {
         Some(decode_response(&frame, api_key, version))
     }
 
+    /// Makes all flushes hang until `release_flushes`.
+    pub fn hold_flushes(&mut self) {
+        self.held_flushes = Some(Vec::new());
+    }
+
+    pub fn release_flushes(&mut self) {
+        for (node, shard, flush) in self.held_flushes.take().unwrap_or_default() {
+            self.carry_out(node, shard, vec![flush]);
+        }
+        self.run();
+    }
+
     /// Handles events until none are left at the current time.
     pub fn run(&mut self) {
         loop {
@@ -564,6 +579,9 @@ impl Cluster {
                 }
                 Effect::Close { connection } => self.close((node, shard, connection)),
                 Effect::Send { to, message } => self.mail.push_back((node, own, to, message)),
+                Effect::Flush { .. } if self.held_flushes.is_some() => {
+                    self.held_flushes.get_or_insert_default().push((node, shard, effect));
+                }
                 Effect::Flush { token, files, directories, .. } => {
                     files.iter().for_each(|file| file.sync().unwrap());
                     let files = &self.nodes[&node].files;
