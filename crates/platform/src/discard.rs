@@ -24,7 +24,7 @@ const LOCAL_FILE_SYSTEMS: [u32; 6] =
 static WAITING: AtomicU64 = AtomicU64::new(0);
 
 pub(crate) fn file(path: &Path) -> io::Result<()> {
-    let open = open_for_closer(path);
+    let open = open_for_closer(path, WAITING.load(Relaxed))?;
     fs::remove_file(path)?;
     if let Some(open) = open
         && let Some(closer) = closer()
@@ -48,18 +48,22 @@ pub(crate) fn directory(path: &Path) -> io::Result<()> {
     fs::remove_dir_all(path)
 }
 
-/// `None` if the caller has to free the file itself.
-fn open_for_closer(path: &Path) -> Option<File> {
-    let size = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file)?.len();
+/// `None` if the caller has to free the file itself. Fails with `WouldBlock` if too many files are `waiting`.
+fn open_for_closer(path: &Path, waiting: u64) -> io::Result<Option<File>> {
+    let size = fs::symlink_metadata(path).ok().filter(fs::Metadata::is_file).map_or(0, |file| file.len());
     let descriptors = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
-    if WAITING.load(Relaxed) >= waiting_max(size, descriptors) {
-        return None;
+    let waiting_max = waiting_max(size, descriptors);
+    if waiting_max == 0 || !is_on_local_file_system(path) {
+        return Ok(None);
     }
-    let file_system = rustix::fs::statfs(path).ok()?.f_type as u32;
-    if !LOCAL_FILE_SYSTEMS.contains(&file_system) {
-        return None;
+    if waiting >= waiting_max {
+        return Err(io::ErrorKind::WouldBlock.into());
     }
-    File::open(path).ok()
+    Ok(File::open(path).ok())
+}
+
+fn is_on_local_file_system(path: &Path) -> bool {
+    rustix::fs::statfs(path).is_ok_and(|volume| LOCAL_FILE_SYSTEMS.contains(&(volume.f_type as u32)))
 }
 
 /// A file of this size is given to the thread while fewer files are waiting.
@@ -134,7 +138,21 @@ mod tests {
     fn a_file_of_another_file_system_is_not_kept_open() {
         let file = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
         file.as_file().set_len(LARGE_FILE_BYTES).unwrap();
-        assert!(open_for_closer(file.path()).is_none());
+        assert!(open_for_closer(file.path(), WAITING_FILES_MAX).unwrap().is_none());
+    }
+
+    #[test]
+    fn a_full_queue_refuses_all_but_empty_files() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        assert!(open_for_closer(file.path(), WAITING_FILES_MAX).unwrap().is_none());
+        file.as_file().set_len(1).unwrap();
+        let is_refused = |waiting| {
+            open_for_closer(file.path(), waiting)
+                .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock)
+        };
+        assert!(!is_refused(0));
+        // The temporary directory may be in memory.
+        assert_eq!(is_refused(WAITING_FILES_MAX), is_on_local_file_system(file.path()));
     }
 
     #[test]

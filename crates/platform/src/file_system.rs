@@ -69,14 +69,11 @@ pub trait FileSystem: Send + Sync + Debug {
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()>;
     fn remove_file(&self, path: &Path) -> io::Result<()>;
     fn remove_directory_all(&self, path: &Path) -> io::Result<()>;
-    /// As `remove_file`, but may return before the space is free, which takes long for a large file.
-    fn discard_file(&self, path: &Path) -> io::Result<()> {
-        self.remove_file(path)
-    }
-    /// As `remove_directory_all`, but may return before the space is free.
-    fn discard_directory(&self, path: &Path) -> io::Result<()> {
-        self.remove_directory_all(path)
-    }
+    /// As `remove_file`, but may return before the space is free, which takes long for a large file. Fails with
+    /// `WouldBlock`, and removes nothing, while too many earlier files have not been freed.
+    fn discard_file(&self, path: &Path) -> io::Result<()>;
+    /// As `remove_directory_all`, but uses `discard_file`. After `WouldBlock`, some of the files may be gone.
+    fn discard_directory(&self, path: &Path) -> io::Result<()>;
     /// Makes the creation, renaming and removal of entries in this directory durable.
     fn sync_directory(&self, path: &Path) -> io::Result<()>;
     /// As `sync_directory`, but succeeds if `path` no longer exists, because the directory was renamed or removed.

@@ -16,6 +16,7 @@ mod log;
 mod names;
 mod partition_metadata;
 mod producer;
+mod removal;
 mod segment;
 
 pub use checkpoint::{
@@ -41,4 +42,5 @@ pub use producer::{
     BatchMetadata, Checked, CompletedTransaction, ProducerEntry, ProducerRefusal, ProducerState,
     decode_snapshot, encode_snapshot,
 };
+pub use removal::Removal;
 pub use segment::AbortedTransaction;

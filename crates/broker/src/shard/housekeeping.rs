@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use actor::event::Level;
 use platform::{Planted, is_planted};
+use storage::Removal;
 use types::Offset;
 
 use super::{Shard, Turn};
@@ -103,11 +104,7 @@ impl Shard {
     /// files.
     pub(crate) fn remove_files(&mut self, turn: &mut Turn) {
         let now_ms = turn.now.wall_ms;
-        let has_due_files = |slot: &Slot| {
-            let due_ms =
-                self.partitions.at(*slot).and_then(|partition| partition.log.stored.next_removal_ms());
-            due_ms.is_some_and(|due_ms| due_ms <= now_ms)
-        };
+        let has_due_files = |slot: &Slot| self.has_due_files(*slot, now_ms);
         let slots = VecDeque::from_iter(self.partitions.all_slots().into_iter().filter(has_due_files));
         let count = slots.len().max(self.logs.deleted_directories.len());
         self.logs.removals =
@@ -126,22 +123,34 @@ impl Shard {
         }
     }
 
+    fn has_due_files(&self, slot: Slot, now_ms: i64) -> bool {
+        let due_ms = self.partitions.at(slot).and_then(|partition| partition.log.stored.next_removal_ms());
+        due_ms.is_some_and(|due_ms| due_ms <= now_ms)
+    }
+
     /// Removes the due files of a few partitions, and schedules the next step if more remain.
     pub(crate) fn remove_next_files(&mut self, turn: &mut Turn) {
         let now_ms = turn.now.wall_ms;
         let per_step = self.logs.removals.per_step;
         for _ in 0..per_step {
             let Some(slot) = self.logs.removals.slots.pop_front() else { break };
-            if let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline)
-                && let Err(error) = partition.log.stored.remove_deleted(now_ms)
-            {
+            let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
+                continue;
+            };
+            if let Err(error) = partition.log.stored.remove_deleted(now_ms) {
                 self.on_log_error(turn, slot, &error);
+            } else if self.has_due_files(slot, now_ms) {
+                // The removal was postponed. Other partitions come first, because their files may no longer wait.
+                self.logs.removals.slots.push_back(slot);
             }
         }
         let due = self.logs.deleted_directories.extract_if(.., |(when, _, _)| *when <= now_ms);
-        for (_, directory, path) in Vec::from_iter(due.take(per_step)) {
-            if let Err(error) = self.logs.directories.at(directory).directory.discard_directory(&path) {
-                self.fail_directory(turn, directory, error.to_string());
+        for (when, directory, path) in Vec::from_iter(due.take(per_step)) {
+            let log_directory = &self.logs.directories.at(directory).directory;
+            match log_directory.discard_directory(&path, now_ms.saturating_sub(when)) {
+                Ok(Removal::Done) => {}
+                Ok(Removal::Postponed) => self.logs.deleted_directories.push((when, directory, path)),
+                Err(error) => self.fail_directory(turn, directory, error.to_string()),
             }
         }
         let has_due_directory = self.logs.deleted_directories.iter().any(|(when, _, _)| *when <= now_ms);

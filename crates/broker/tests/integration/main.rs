@@ -26,6 +26,7 @@ mod partitions;
 mod produce_fetch;
 mod reassigned_replica;
 mod reconfigure;
+mod removals;
 mod replica_sessions;
 mod replicated_sequences;
 mod replication;

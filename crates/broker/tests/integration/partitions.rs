@@ -13,9 +13,9 @@ use protocol::records::metadata::{MetadataRecord, PartitionChangeRecord};
 use protocol::{ErrorCode, Response};
 use types::{ProducerEpoch, ProducerId};
 
-use crate::support::{DIRECTORY, Node, batch, batch_of, values};
+use crate::support::{Node, batch, batch_of, values};
 
-fn produce_request(topic: &str, partition: i32, records: Bytes, acks: i16) -> ProduceRequest {
+pub fn produce_request(topic: &str, partition: i32, records: Bytes, acks: i16) -> ProduceRequest {
     let partition_data = vec![PartitionProduceData { index: partition, records: Some(records) }];
     ProduceRequest {
         acks,
@@ -490,47 +490,4 @@ fn recovery_points_lost_after_a_clean_shutdown_are_written_at_the_start() {
         let text = String::from_utf8(node.files.read(path).unwrap()).unwrap();
         assert!((0..4).all(|partition| text.contains(&format!("t {partition} 2\n"))), "{text:?}");
     }
-}
-
-/// Lets time pass until `count` is zero. Returns the largest drop within 10 ms.
-fn largest_drop(node: &mut Node, count: impl Fn(&Node) -> usize) -> usize {
-    let mut largest = 0;
-    for _ in 0..2000 {
-        let before = count(node);
-        node.pass(10);
-        largest = largest.max(before.saturating_sub(count(node)));
-    }
-    assert_eq!(count(node), 0);
-    largest
-}
-
-#[test]
-fn the_files_of_many_partitions_are_removed_a_few_at_a_time() {
-    const PARTITIONS: i32 = 10;
-    let mut node = Node::new(1);
-    let id = node.create_topic("t", PARTITIONS, &[("file.delete.delay.ms", "0"), ("retention.ms", "1")]);
-    let connection = node.connect(0);
-    for partition in 0..PARTITIONS {
-        node.call(connection, 9, produce_request("t", partition, batch(&["x"]), -1));
-    }
-    let with_deleted_files = |node: &Node| {
-        let files =
-            |partition| node.files.read_directory(format!("{DIRECTORY}/t-{partition}").as_ref()).unwrap();
-        (0..PARTITIONS)
-            .filter(|partition| files(*partition).iter().any(|file| file.name.ends_with(".deleted")))
-            .count()
-    };
-    node.pass(295_000);
-    assert_eq!(largest_drop(&mut node, with_deleted_files), 4);
-
-    node.delete_topic(id);
-    let directories = |node: &Node| {
-        node.files
-            .read_directory(DIRECTORY.as_ref())
-            .unwrap()
-            .iter()
-            .filter(|entry| entry.is_directory)
-            .count()
-    };
-    assert_eq!(largest_drop(&mut node, directories), 4);
 }

@@ -39,6 +39,7 @@ pub(super) struct State {
     pub(super) writes: u64,
     pub(super) open_files: usize,
     open_files_max: usize,
+    refuses_discards: bool,
 }
 
 impl State {
@@ -65,6 +66,10 @@ impl State {
         if self.open_files >= self.open_files_max { Err(rustix::io::Errno::MFILE.into()) } else { Ok(()) }
     }
 
+    fn check_discard(&self) -> io::Result<()> {
+        if self.refuses_discards { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
+    }
+
     fn check_halted(&self) -> io::Result<()> {
         if self.faults.halted { Err(io::Error::other("the machine has stopped")) } else { Ok(()) }
     }
@@ -86,6 +91,7 @@ impl MemoryFileSystem {
             writes: 0,
             open_files: 0,
             open_files_max: usize::MAX,
+            refuses_discards: false,
         })))
     }
 
@@ -154,6 +160,11 @@ impl MemoryFileSystem {
 
     pub fn open_files(&self) -> usize {
         self.state().open_files
+    }
+
+    /// Makes `discard_file` and `discard_directory` fail with `WouldBlock`, as on a disk that frees files slowly.
+    pub fn set_refuses_discards(&self, refuses: bool) {
+        self.state().refuses_discards = refuses;
     }
 
     /// Changes bytes of a file on the disk without a write, as bit rot does.
@@ -364,6 +375,16 @@ impl FileSystem for MemoryFileSystem {
             state.tree.unlink(parent, name)?;
         }
         state.check_halted()
+    }
+
+    fn discard_file(&self, path: &Path) -> io::Result<()> {
+        self.state().check_discard()?;
+        self.remove_file(path)
+    }
+
+    fn discard_directory(&self, path: &Path) -> io::Result<()> {
+        self.state().check_discard()?;
+        self.remove_directory_all(path)
     }
 
     fn remove_directory_all(&self, path: &Path) -> io::Result<()> {

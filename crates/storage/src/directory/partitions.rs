@@ -12,6 +12,7 @@ use crate::error::{AtPath, Error, Result, had_resources};
 use crate::log::{FlushPlan, Log, LogOptions, Opened, mark_uncertain};
 use crate::names::{DirectoryKind, LOG, parse_partition_directory, partition_directory};
 use crate::partition_metadata;
+use crate::removal::{self, Removal};
 
 /// A partition directory whose log is not open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -267,12 +268,16 @@ impl LogDirectory {
 
     /// Removes a directory that was renamed for deletion, and all its files.
     pub fn remove_directory(&self, path: &Path) -> Result<()> {
-        unless_missing(self.file_system.remove_directory_all(path), path)
+        match self.file_system.remove_directory_all(path) {
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
+            removed => removed.at_path(|| path.to_owned()),
+        }
     }
 
-    /// As `remove_directory`, but does not wait until the space is free.
-    pub fn discard_directory(&self, path: &Path) -> Result<()> {
-        unless_missing(self.file_system.discard_directory(path), path)
+    /// As `remove_directory`, but does not wait until the space is free. `overdue_ms` is the time since the removal became
+    /// due.
+    pub fn discard_directory(&self, path: &Path, overdue_ms: i64) -> Result<Removal> {
+        removal::remove_directory(&*self.file_system, path, overdue_ms)
     }
 
     /// Runs the flush plan of one of this directory's logs.
@@ -290,12 +295,5 @@ impl LogDirectory {
     /// Syncs the directory itself, which makes renamed and newly created partition directories durable.
     pub fn sync_names(&self) -> Result<()> {
         self.file_system.sync_directory(&self.path).at_path(|| self.path.clone())
-    }
-}
-
-fn unless_missing(removed: std::io::Result<()>, path: &Path) -> Result<()> {
-    match removed {
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
-        removed => removed.at_path(|| path.to_owned()),
     }
 }

@@ -7,6 +7,7 @@ use types::Offset;
 use super::Log;
 use crate::error::{AtPath, ReadError, Result};
 use crate::names::{DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRANSACTION_INDEX};
+use crate::removal::{self, Removal};
 use crate::segment::Segment;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -74,17 +75,21 @@ impl Log {
         self.deleted_files.iter().map(|(when, _)| *when).min()
     }
 
-    /// Removes the `.deleted` files whose `file.delete.delay.ms` has passed.
+    /// Removes the `.deleted` files whose `file.delete.delay.ms` has passed. Those whose removal is postponed stay due.
     pub fn remove_deleted(&mut self, now_ms: i64) -> Result<()> {
-        let (due, later): (Vec<_>, Vec<_>) =
+        let (mut due, later): (Vec<_>, Vec<_>) =
             self.deleted_files.drain(..).partition(|(when, _)| *when <= now_ms);
         self.deleted_files = later;
-        for (_, path) in due {
-            match self.folder.file_system.discard_file(&path) {
-                Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
-                removed => removed.at_path(|| path)?,
-            }
+        // A postponed file ends the loop, and must not hide an older one that may no longer wait.
+        due.sort_by_key(|(when, _)| *when);
+        let mut due = due.into_iter().peekable();
+        while let Some((when, path)) = due.peek() {
+            match removal::remove_file(&*self.folder.file_system, path, now_ms.saturating_sub(*when))? {
+                Removal::Done => due.next(),
+                Removal::Postponed => break,
+            };
         }
+        self.deleted_files.extend(due);
         Ok(())
     }
 

@@ -1,0 +1,50 @@
+//! Removes the files of deleted segments and partitions. Another thread frees their space. While that thread is behind,
+//! the removal is postponed, because a caller that freed the space itself would serve no requests meanwhile.
+
+use std::io::{self, ErrorKind};
+use std::path::Path;
+
+use platform::FileSystem;
+
+use crate::error::{AtPath, Result};
+
+/// After this long, the caller frees the space itself. Otherwise a thread that cannot keep up would let the disk fill.
+const POSTPONED_MS_MAX: i64 = 60_000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[must_use]
+pub enum Removal {
+    Done,
+    /// The caller must try again.
+    Postponed,
+}
+
+/// `overdue_ms` is the time since the removal became due.
+pub(crate) fn remove_file(file_system: &dyn FileSystem, path: &Path, overdue_ms: i64) -> Result<Removal> {
+    finish(path, file_system.discard_file(path), overdue_ms, || file_system.remove_file(path))
+}
+
+pub(crate) fn remove_directory(
+    file_system: &dyn FileSystem,
+    path: &Path,
+    overdue_ms: i64,
+) -> Result<Removal> {
+    finish(path, file_system.discard_directory(path), overdue_ms, || file_system.remove_directory_all(path))
+}
+
+fn finish(
+    path: &Path,
+    discarded: io::Result<()>,
+    overdue_ms: i64,
+    remove: impl FnOnce() -> io::Result<()>,
+) -> Result<Removal> {
+    let is_refused = discarded.as_ref().is_err_and(|error| error.kind() == ErrorKind::WouldBlock);
+    if is_refused && overdue_ms < POSTPONED_MS_MAX {
+        return Ok(Removal::Postponed);
+    }
+    let removed = if is_refused { remove() } else { discarded };
+    match removed {
+        Err(error) if error.kind() != ErrorKind::NotFound => Err(error).at_path(|| path.to_owned()),
+        _ => Ok(Removal::Done),
+    }
+}
