@@ -25,11 +25,12 @@ use crate::support::{install, log_files};
 const FIGURES: [&str; 4] = ["brokers (MiB)", "connector (MiB)", "open files", "p99 (ms)"];
 /// How much each figure may grow from the second quarter of the run to the last. The first quarter fills caches and logs.
 const GROWTH_MAX: [f64; 4] = [1.05, 1.05, 1.05, 1.5];
-/// Short times, so that segments are rolled, uploaded, cleaned and deleted many times.
+/// Short times, so that segments are rolled, uploaded, cleaned and deleted many times. Rolls every 60 s would all
+/// fall into the first seconds of a minute, which its p99 leaves out.
 const TOPICS: [&str; 3] = [
-    "bench --partitions 200 --config remote.storage.enable=true --config segment.ms=60000 \
+    "bench --partitions 200 --config remote.storage.enable=true --config segment.ms=50000 \
      --config local.retention.ms=10000 --config retention.ms=600000",
-    "orders --partitions 6 --config segment.ms=60000 --config retention.ms=600000",
+    "orders --partitions 6 --config segment.ms=50000 --config retention.ms=600000",
     "users --partitions 1 --config cleanup.policy=compact --config segment.ms=20000",
 ];
 
@@ -101,7 +102,7 @@ fn usage(cluster: &Cluster, connector: &Program) -> Result<[f64; 3]> {
     Ok([brokers_kib? as f64 / 1024.0, connector_kib as f64 / 1024.0, files? as f64])
 }
 
-/// Returns the minute's figures. Those of `usage` are medians, because the rolls of each minute briefly triple the open files.
+/// Returns the minute's figures. Those of `usage` are medians, because rolls briefly triple the open files.
 fn run_one_minute(bench: &Bench, address: &str, usage: impl Fn() -> Result<[f64; 3]>) -> Result<[f64; 4]> {
     let options = [
         ("tls", "true"),
