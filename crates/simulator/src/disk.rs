@@ -38,6 +38,7 @@ impl World {
         if self.machines[machine].slow_flush {
             // Slow jobs queue up, so they can delay requests long after the fault has ended.
             self.model.skip_response_times_until(done);
+            self.model.sick_nodes.add_slow_job(machine, done);
             // The clients of the other modes act on these periods, so a longer one would change their seeds.
             if self.mirror.is_some() {
                 self.model.fault_periods.add(machine, done);

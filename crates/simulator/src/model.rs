@@ -273,10 +273,8 @@ impl Model {
             self.check_balancer(now, status.epoch.0, image);
         }
         if let Some(health) = status.health {
-            // A full disk is reported until two timeouts after the last failed write.
-            let since = now.saturating_sub(3 * self.sick_nodes.timeout_us);
             let has_no_fault =
-                |other| self.fault_periods.is_healthy(other, since) && !self.survival.is_down(other);
+                |other, since| self.fault_periods.is_healthy(other, since) && !self.survival.is_down(other);
             let found = self.sick_nodes.check_demotions(now, machine, (image, health), has_no_fault);
             self.violations.extend(found.err());
         }

@@ -10,6 +10,7 @@ use protocol::{ApiKey, ErrorCode, Response};
 use types::Uuid;
 
 use super::Program;
+use super::cluster_drills::quotas;
 use super::exchange::Exchange;
 use crate::commands::{ClientContext, Reply};
 use crate::invariants::liveness::Progress;
@@ -83,7 +84,8 @@ fn check(api: &mut ClientContext<'_>, response: &ListOffsetsResponse) {
         // proves nothing.
         let may_go = |known: &&crate::model::Topic| known.name == topic.name;
         let known = api.model.topics.iter().find(may_go);
-        if known.is_some_and(|known| known.is_reused || known.stage != Stage::Live) {
+        let may_be_gone = known.is_some_and(|known| known.is_reused || known.stage != Stage::Live);
+        if may_be_gone || topic.name == quotas::ADMITTED {
             continue;
         }
         for answer in &topic.partitions {

@@ -2,7 +2,7 @@
 //! once, when the faults have settled. It is abandoned if a node is disturbed or the controller changes meanwhile.
 
 mod metadata_quorum;
-mod quotas;
+pub mod quotas;
 mod replicas;
 pub mod requests;
 mod runner;

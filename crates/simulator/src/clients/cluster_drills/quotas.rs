@@ -12,7 +12,8 @@ use super::requests::{TIMEOUT_MS, create, describe, topic};
 use super::step::{Answer, Step, Target, Verdict};
 use crate::commands::ClientContext;
 
-const ADMITTED: &str = "quota.admitted";
+/// The drill deletes this topic at its end.
+pub const ADMITTED: &str = "quota.admitted";
 const REFUSED: &str = "quota.refused";
 
 /// `controller_mutation_rate` admits the topic that exceeds it, and then refuses every change, without an effect.
