@@ -43,8 +43,12 @@ fn finish(
         return Ok(Removal::Postponed);
     }
     let removed = if is_refused { remove() } else { discarded };
+    unless_missing(removed, path).map(|()| Removal::Done)
+}
+
+pub(crate) fn unless_missing(removed: io::Result<()>, path: &Path) -> Result<()> {
     match removed {
-        Err(error) if error.kind() != ErrorKind::NotFound => Err(error).at_path(|| path.to_owned()),
-        _ => Ok(Removal::Done),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+        removed => removed.at_path(|| path.to_owned()),
     }
 }

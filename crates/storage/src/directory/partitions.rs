@@ -268,10 +268,7 @@ impl LogDirectory {
 
     /// Removes a directory that was renamed for deletion, and all its files.
     pub fn remove_directory(&self, path: &Path) -> Result<()> {
-        match self.file_system.remove_directory_all(path) {
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(()),
-            removed => removed.at_path(|| path.to_owned()),
-        }
+        removal::unless_missing(self.file_system.remove_directory_all(path), path)
     }
 
     /// As `remove_directory`, but does not wait until the space is free. `overdue_ms` is the time since the removal became
