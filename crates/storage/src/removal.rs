@@ -29,7 +29,19 @@ pub(crate) fn remove_directory(
     path: &Path,
     overdue_ms: i64,
 ) -> Result<Removal> {
-    finish(path, file_system.discard_directory(path), overdue_ms, || file_system.remove_directory_all(path))
+    finish(path, file_system.discard_directory(path), overdue_ms, || remove_each(file_system, path))
+}
+
+/// Frees only the files that the thread refuses. It keeps room for large files, which would block the caller longest.
+fn remove_each(file_system: &dyn FileSystem, directory: &Path) -> io::Result<()> {
+    for entry in file_system.read_directory(directory)?.iter().filter(|entry| !entry.is_directory) {
+        let path = directory.join(&entry.name);
+        match file_system.discard_file(&path) {
+            Err(error) if error.kind() == ErrorKind::WouldBlock => file_system.remove_file(&path)?,
+            discarded => discarded?,
+        }
+    }
+    file_system.remove_directory_all(directory)
 }
 
 fn finish(
