@@ -324,6 +324,11 @@ impl Partition {
                 log_start_offset: Offset(item.log_start_offset),
                 broker_epoch: conditions.broker_epoch,
             };
+            // This may be a delayed fetch from a connection that the follower has closed. Its current session must then
+            // read the partition again, because the follower does not repeat the offsets of an idle partition.
+            effects.has_changed |= self.replica.follower(fetch.node).is_some_and(|known| {
+                offset < known.log_end_offset || fetch.log_start_offset < known.log_start_offset
+            });
             // This code runs a second time if the read runs out of file descriptors, and only the first run sees the
             // state change. Use `|=` so that the second run does not overwrite that result.
             effects.joins_in_sync_set |= self.on_follower_fetch(now, &fetch)?;

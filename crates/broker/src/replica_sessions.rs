@@ -15,7 +15,7 @@ use actor::fetch_part::PartitionFetchResult;
 use actor::fetch_part::{FetchConditions, ReplicaFetchPart};
 use actor::message::WorkId;
 use protocol::ErrorCode;
-use types::TopicIdPartition;
+use types::{NodeId, TopicIdPartition};
 
 use crate::partition_read::ReadBudget;
 use crate::partitions::Slot;
@@ -152,6 +152,12 @@ impl Shard {
             match (has_more && outcome.size == 0 && !outcome.error.is_error(), is_answered) {
                 (true, _) => unread.push_back(id),
                 (false, true) => answered.push_back(id),
+                // Only the first read of a fetch records the follower's progress.
+                (false, false)
+                    if !conditions.is_first_read && self.has_older_progress(&id, &entry.item, conditions) =>
+                {
+                    unread.push_back(id);
+                }
                 (false, false) => entry.is_ready = false,
             }
             if is_answered {
@@ -162,6 +168,19 @@ impl Shard {
         session.ready = unread;
         self.replication.replica_sessions.insert(key, session);
         outcomes
+    }
+
+    /// Whether a delayed fetch has replaced the follower's offsets in `item` with lower ones.
+    fn has_older_progress(
+        &self,
+        id: &TopicIdPartition,
+        item: &PartitionFetch,
+        conditions: &FetchConditions,
+    ) -> bool {
+        let Some(partition) = self.partitions.get(id) else { return false };
+        partition.replica.follower(NodeId(conditions.replica_id)).is_some_and(|known| {
+            known.log_end_offset.0 < item.fetch_offset || known.log_start_offset.0 < item.log_start_offset
+        })
     }
 
     /// Subscribes the session to the partition, so that every change to the partition marks it as ready in the session.

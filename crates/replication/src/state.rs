@@ -115,6 +115,10 @@ impl ReplicaState {
         &self.followers
     }
 
+    pub fn follower(&self, node: NodeId) -> Option<&Follower> {
+        self.followers.iter().find(|follower| follower.node == node)
+    }
+
     pub fn alteration(&self) -> Option<&Alteration> {
         self.alteration.as_ref()
     }
@@ -332,7 +336,7 @@ impl ReplicaState {
             self.has_deferred_expansion = true;
             return false;
         }
-        let Some(follower) = self.followers.iter().find(|follower| follower.node == node) else {
+        let Some(follower) = self.follower(node) else {
             return false;
         };
         let least = match is_planted(Planted::JoinedBelowEpochStart) {

@@ -17,18 +17,13 @@ fn produce(cluster: &mut Cluster, client: ConnectionId, topic: &str) {
     cluster.call(client, 10, ProduceRequest { acks: 1, timeout_ms: 1000, topic_data, ..Default::default() });
 }
 
-/// Fetches as node 2, and waits for the response.
-fn fetch(
-    cluster: &mut Cluster,
-    follower: ConnectionId,
-    (session_id, session_epoch): (i32, i32),
-    offsets: &[(Uuid, i64)],
-) -> FetchResponse {
+/// A fetch of node 2.
+fn request((session_id, session_epoch): (i32, i32), offsets: &[(Uuid, i64)]) -> FetchRequest {
     let topic = |&(topic_id, fetch_offset): &(Uuid, i64)| {
         let partition = FetchPartition { fetch_offset, partition_max_bytes: 1000, ..Default::default() };
         FetchTopic { topic_id, partitions: vec![partition], ..Default::default() }
     };
-    let request = FetchRequest {
+    FetchRequest {
         replica_state: ReplicaState { replica_id: 2, replica_epoch: -1 },
         max_wait_ms: 100,
         min_bytes: 1,
@@ -37,8 +32,16 @@ fn fetch(
         session_epoch,
         topics: offsets.iter().map(topic).collect(),
         ..Default::default()
-    };
-    cluster.send(follower, 16, request);
+    }
+}
+
+fn fetch(
+    cluster: &mut Cluster,
+    follower: ConnectionId,
+    session: (i32, i32),
+    offsets: &[(Uuid, i64)],
+) -> FetchResponse {
+    cluster.send(follower, 16, request(session, offsets));
     cluster.pass(200);
     let Some(Response::Fetch(response)) = cluster.take_reply(follower) else { panic!("no response") };
     response
@@ -66,4 +69,27 @@ fn a_change_between_two_fetches_is_reported() {
     let response = fetch(&mut cluster, follower, (session, 2), &[(busy, 1)]);
     let reported = response.responses.iter().find(|topic| topic.topic_id == idle);
     assert_eq!(reported.map(|topic| topic.partitions[0].log_start_offset), Some(1));
+}
+
+#[test]
+fn a_delayed_fetch_does_not_keep_a_follower_of_an_idle_partition_out_of_sync() {
+    for (shards, is_waiting) in [(1, false), (1, true), (3, false), (3, true)] {
+        let mut cluster = Cluster::new(2, shards);
+        let topic = cluster.create_topic("t", &[1, 2], &[]);
+        cluster.kill(2, false);
+        cluster.elect(topic, 1, &[1]);
+        cluster.fence(2, true);
+        let [client, old, new] = [(); 3].map(|()| cluster.connect(1, 0));
+        produce(&mut cluster, client, "t");
+        let session = fetch(&mut cluster, new, (0, 0), &[(topic, 1)]).session_id;
+        cluster.send(new, 16, request((session, 1), &[]));
+        cluster.pass(if is_waiting { 10 } else { 200 });
+
+        fetch(&mut cluster, old, (0, 0), &[(topic, 0)]);
+        cluster.take_reply(new).unwrap();
+        cluster.fence(2, false);
+        assert_eq!(cluster.in_sync(topic), [1]);
+        fetch(&mut cluster, new, (session, 2), &[]);
+        assert_eq!(cluster.in_sync(topic), [1, 2], "{shards} shards, waiting: {is_waiting}");
+    }
 }
