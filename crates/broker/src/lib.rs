@@ -10,6 +10,7 @@ mod cluster;
 mod coordinators;
 pub mod directories;
 mod dispatch;
+mod fetch_limit;
 mod fetch_session;
 mod handlers;
 mod internal_topics;

@@ -11,10 +11,11 @@ use actor::fetch_part::{FetchConditions, FetchPart, PartitionFetch, PartitionFet
 use actor::message::{Message, Part, PartReply, WorkId};
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, NodeEndpoint};
-use protocol::{ErrorCode, Records, Response};
+use protocol::{ErrorCode, Response};
 use types::TopicIdPartition;
 
 use crate::cluster::deleted_meanwhile;
+use crate::fetch_limit::keep_within_limit;
 use crate::fetch_session::{Answered, FetchKind, SessionRequest};
 use crate::handlers::{replica_fetch, session_fetch};
 use crate::partition_read::{ReadBudget, ServedElsewhere};
@@ -500,25 +501,8 @@ impl FetchWait {
             || self.outcomes.iter().any(PartitionFetchResult::is_urgent)
     }
 
-    /// Trims the response to its size limit. This is necessary because each shard, and each read after a change, may have taken the full limit.
-    /// The client gets the dropped records with its next fetch. The first partition that has records always keeps them,
-    /// even if they exceed the limit.
-    fn keep_within_limit(&mut self) {
-        let mut remaining = self.conditions.max_bytes.max(0) as u64;
-        let mut is_first = true;
-        for outcome in self.outcomes.iter_mut().filter(|outcome| outcome.size > 0) {
-            if !is_first && outcome.size > remaining {
-                outcome.records = Records::Empty;
-                outcome.size = 0;
-                continue;
-            }
-            is_first = false;
-            remaining = remaining.saturating_sub(outcome.size);
-        }
-    }
-
     fn finish(mut self, shard: &mut Shard, turn: &mut Turn, served: &mut ServedElsewhere) -> Response {
-        self.keep_within_limit();
+        keep_within_limit(&mut self.outcomes, &self.conditions);
         let session_id = match self.kind {
             FetchKind::Sessionless => 0,
             FetchKind::Incremental { session } => session,

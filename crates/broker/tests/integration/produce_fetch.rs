@@ -298,6 +298,23 @@ fn fetch_returns_one_batch_even_above_its_limits() {
 }
 
 #[test]
+fn a_trickle_in_one_partition_does_not_starve_the_backlog_of_another() {
+    for shards in [1, 3] {
+        let mut node = Node::new(shards);
+        node.create_topic("t", 2, &[]);
+        let connection = node.connect(0);
+        for partition in [0, 1, 1, 1, 1, 1] {
+            produce(&mut node, connection, "t", vec![(partition, batch(&["a"]))]);
+        }
+        let max_bytes = 4 * batch(&["a"]).len() as i32;
+        let request = FetchRequest { max_bytes, ..fetch_request("t", Uuid::ZERO, &[(0, 0), (1, 0)], 0, 1) };
+        let response = fetched(node.call(connection, 12, request));
+        let counts: Vec<_> = fetched_values(&response).iter().map(|(_, _, values)| values.len()).collect();
+        assert_eq!(counts, [1, 3], "{shards} shards");
+    }
+}
+
+#[test]
 fn fetches_out_of_range_or_by_non_replicas_fail() {
     let mut node = Node::new(1);
     let id = node.create_topic("t", 1, &[]);

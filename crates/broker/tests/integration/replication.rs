@@ -509,6 +509,11 @@ fn consumers_are_sent_to_the_replica_in_their_rack() {
     let data = &response.responses[0].partitions[0];
     assert_eq!(data.preferred_read_replica, -1);
     assert_eq!(texts(values(&data.records.bytes().unwrap())), "a b");
+
+    // Such a consumer knows that it asks a follower, and returns to the leader after this error.
+    let request = FetchRequest { rack_id: "rack-2".into(), ..fetch_request(5, -1) };
+    let Response::Fetch(response) = cluster.call(near, 12, request) else { panic!() };
+    assert_eq!(response.responses[0].partitions[0].error_code, ErrorCode::OffsetOutOfRange.code());
 }
 
 /// The partition itself does not change, so only the session's periodic read of all partitions can notice.
