@@ -39,7 +39,8 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     pub fn new(input: &'a [u8]) -> Reader<'a> {
         let framed = input.starts_with(MAGIC) && input.len() >= HEADER_SIZE;
-        Reader { rest: input, framed, decoder: snap::raw::Decoder::new() }
+        let rest = if framed { input.get(HEADER_SIZE..).unwrap_or_default() } else { input };
+        Reader { rest, framed, decoder: snap::raw::Decoder::new() }
     }
 
     /// Decompresses the next block into the start of `buffer`. Returns the decompressed size, or 0 if no blocks are
@@ -73,7 +74,12 @@ impl<'a> Reader<'a> {
         }
         // Skip any stream headers. Snappy streams may be concatenated, so a header can precede any block.
         while self.rest.starts_with(MAGIC) {
-            self.take(HEADER_SIZE)?;
+            let header = self.take(HEADER_SIZE)?;
+            let version = header.strip_prefix(MAGIC).and_then(|rest| rest.first_chunk()).ok_or(CORRUPT)?;
+            // Java's consumers fail at such a version, except in the first header.
+            if i32::from_be_bytes(*version) < 1 {
+                return Err(CompressionError::Corrupt("snappy: unsupported version of a stream"));
+            }
         }
         if self.rest.is_empty() {
             return Ok(None);
