@@ -114,6 +114,9 @@ const TOPIC: &[(&str, &[&str])] = &[("files are not preallocated", &["preallocat
 const OF_TIERED_TOPICS: [&str; 2] = ["local.retention.bytes", "local.retention.ms"];
 const NOT_TIERED: &str = "the topic is not tiered. Set remote.storage.enable=true, or limit it with retention.ms and retention.bytes";
 
+const TRUST_HEADER: &str = "barnabas.compression.trust.header";
+const NEEDS_KEYS: &str = "the topic is compacted, so its batches are decompressed to check their keys";
+
 /// Name prefixes of the settings that Kafka passes to its plugins. These settings have no entry in the config tables.
 const PLUGINS: &[&str] = &["authorizer.", "log4j", "metrics.", "rlmm.config.", "rsm.config."];
 
@@ -195,9 +198,15 @@ pub fn ignored(scope: Scope, given: &Properties) -> BTreeMap<&'static str, Vec<&
             && !tiered_topic::is_enabled(given)
         {
             found.entry(NOT_TIERED).or_default().push(name);
+        } else if scope == Scope::Topic && name == TRUST_HEADER && is_compacted(given) {
+            found.entry(NEEDS_KEYS).or_default().push(name);
         }
     }
     found
+}
+
+fn is_compacted(given: &Properties) -> bool {
+    given.get("cleanup.policy").is_some_and(|policies| policies.contains("compact"))
 }
 
 /// Formats the warning for names that [`ignored`] has returned.
@@ -299,6 +308,15 @@ mod tests {
                 expected,
                 "{configs}"
             );
+        }
+    }
+
+    #[test]
+    fn a_compacted_topic_cannot_trust_headers() {
+        for (policy, is_ignored) in [("delete", false), ("delete,compact", true)] {
+            let pairs = [(TRUST_HEADER, "true"), ("cleanup.policy", policy)];
+            let given = Properties::from_iter(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())));
+            assert_eq!(ignored(Scope::Topic, &given).contains_key(NEEDS_KEYS), is_ignored, "{policy}");
         }
     }
 
