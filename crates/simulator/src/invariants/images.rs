@@ -59,6 +59,12 @@ impl Images {
         })
     }
 
+    /// Whether an image has reached only some of the node's shards.
+    pub fn has_lagging_shard(&self, machine: MachineIndex) -> bool {
+        let shown = self.shown.get(&machine);
+        self.last.range((machine, 0)..(machine + 1, 0)).any(|(_, offset)| Some(offset) < shown)
+    }
+
     /// Checks that no partition with a leader has a fenced broker in its in-sync set.
     pub fn check_in_sync(image: &MetadataImage) -> Option<String> {
         let is_fenced = |id: &i32| image.cluster.broker(*id).is_none_or(|broker| broker.fenced);

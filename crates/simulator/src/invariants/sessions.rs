@@ -237,9 +237,9 @@ pub fn check_listed<'a>(
     members: impl Iterator<Item = &'a str>,
     sent_at: u64,
 ) {
-    let Some((_, Term { machine, loaded_at: Some(loaded_at), .. })) = current(api, group) else {
-        return loaded(api, group);
-    };
+    // The same node may have answered an older request in its previous term.
+    let Some((_, term)) = current(api, group).filter(|(_, term)| term.since <= sent_at) else { return };
+    let Term { machine, loaded_at: Some(loaded_at), .. } = term else { return loaded(api, group) };
     if !api.model.fault_periods.is_healthy(machine, sent_at) {
         return;
     }

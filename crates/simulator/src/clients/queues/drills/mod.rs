@@ -116,7 +116,11 @@ impl Drill {
         }
         let is_late =
             self.began_after_faults && api.now > self.step_began_at.max(api.model.settled_at) + STEP_US_MAX;
+        // The connection's shard describes a config, but the partition's shard applies it.
+        let may_lack_config = matches!(step.action, Action::CoordinatorKnows(_) | Action::LeaderKnows(_))
+            && api.machine.is_some_and(|machine| api.model.images.has_lagging_shard(machine));
         match self.judge(&step, &reply.response) {
+            Outcome::Done if may_lack_config => Outcome::NotYet,
             Outcome::NotYet if is_late => Outcome::Wrong("it does not happen".to_owned()),
             outcome => outcome,
         }
