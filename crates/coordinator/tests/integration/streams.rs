@@ -191,6 +191,22 @@ fn no_task_runs_twice_and_the_group_settles() {
 }
 
 #[test]
+fn a_lost_assignment_is_repeated_although_the_coordinator_reloads() {
+    let mut world = World::new();
+    world.settle();
+    world.members[0].running = Default::default();
+    let mut request = world.request(0);
+    assert_eq!(world.send(request.clone()).response.active_tasks, None);
+
+    world.driver.reload();
+    world.driver.advance(5_000);
+    [request.active_tasks, request.standby_tasks, request.warmup_tasks] = [None, None, None];
+    let repeated = world.send(request.clone()).response.active_tasks.unwrap();
+    assert_eq!(streams_text::task_names(&repeated), world.members[0].given[0]);
+    assert_eq!(world.send(request).response.active_tasks, None);
+}
+
+#[test]
 fn damaged_heartbeats_are_answered_and_write_records_that_load() {
     each_seed(150, |random| {
         let mut world = World::new();

@@ -43,7 +43,7 @@ pub(crate) struct StreamsGroup {
     pub(super) next_expiry_us: u64,
     /// When the initial rebalance delay ends. Until then, a previously empty group waits for more members.
     pub(super) initial_delay_end_us: Option<u64>,
-    /// Members that have reported other tasks than they were given, and from when on they get their tasks again.
+    /// Members that may have missed their tasks, and from when on they get their tasks again.
     pub(super) repetitions_us: BTreeMap<Str, u64>,
     pub(super) checked_topics: Option<Arc<CheckedTopics>>,
     /// The member that has asked all members to shut down.

@@ -264,9 +264,13 @@ impl StreamsGroup {
         if matching == Some(current.assigned.len()) {
             self.repetitions_us.remove(id);
         } else {
-            let interval_ms = turn.config.streams.of(&self.id).heartbeat_interval_ms;
-            self.repetitions_us.entry(id.clone()).or_insert(turn.after_ms(interval_ms / 2));
+            self.schedule_repetition(id, turn);
         }
+    }
+
+    pub(super) fn schedule_repetition(&mut self, id: &Str, turn: &GroupTurn) {
+        let interval_ms = turn.config.streams.of(&self.id).heartbeat_interval_ms;
+        self.repetitions_us.entry(id.clone()).or_insert(turn.after_ms(interval_ms / 2));
     }
 
     fn statuses(&self, id: &Str, delay: Option<Status>, topics: &CheckedTopics) -> Vec<Status> {

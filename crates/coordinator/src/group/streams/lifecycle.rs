@@ -80,6 +80,8 @@ impl ModernGroup for StreamsGroup {
     fn on_loaded(&mut self, turn: &GroupTurn) {
         for id in self.stored_member_ids() {
             self.restart_session(&id, turn);
+            // A pending repetition is not stored, and a member that has not noticed the reload does not report again.
+            self.schedule_repetition(&id, turn);
             if self.assignments.get(&id).is_some_and(|current| current.state == MemberState::UnrevokedTasks) {
                 let deadline = self.revocation_deadline(&id, turn);
                 self.apply(Update::Deadline((id, Timeout::Revocation), Some(deadline)));
