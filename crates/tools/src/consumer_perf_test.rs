@@ -25,7 +25,7 @@ const OPTIONS: &[OptionDefinition] = &[
     text("include", "regex", "Read all topics whose names match this regular expression."),
     long("messages", "number", "Deprecated: use --num-records."),
     long("num-records", "number", "Required. Number of records to read."),
-    flag("print-metrics", "Print the consumer's metrics at the end."),
+    flag("print-metrics", "Print the total bytes and records at the end, in the format of Kafka's metrics."),
     long("reporting-interval", "ms", "Time between two lines of --show-detailed-stats.")
         .default_value("5000"),
     flag("show-detailed-stats", "Print one line per reporting interval."),

@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use client::{
-    ClientKind, Completion, Error, Producer, ProducerRecord, Properties, TransactionalConfig,
-    TransactionalProducer,
+    ClientKind, Completion, Error, Producer, ProducerMetrics, ProducerRecord, Properties,
+    TransactionalConfig, TransactionalProducer,
 };
 
 use crate::argparse::{self, Argument, ArgumentLine, Arguments, switch, value};
@@ -336,6 +336,8 @@ struct Load {
     progress: Arc<Mutex<SendStatistics>>,
     throttle: Throttle,
     sent: u64,
+    /// The producer's metrics at the end of the test.
+    metrics: ProducerMetrics,
 }
 
 impl Load {
@@ -347,7 +349,8 @@ impl Load {
             );
         }
         let progress = Arc::new(Mutex::new(SendStatistics::new(&settings)));
-        Load { throttle: Throttle::new(settings.throughput), settings, payloads, progress, sent: 0 }
+        let throttle = Throttle::new(settings.throughput);
+        Load { throttle, settings, payloads, progress, sent: 0, metrics: ProducerMetrics::default() }
     }
 
     /// Waits until the next record is due, and returns it. None after the last record.
@@ -377,7 +380,7 @@ impl Load {
         let progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         progress.print_total();
         if self.settings.print_metrics {
-            print_metrics(&progress.all, self.settings.records);
+            print_metrics(&self.metrics, &progress.all, self.settings.records);
         }
     }
 }
@@ -392,6 +395,7 @@ async fn send_all(properties: &Properties, payloads: Payloads, settings: Setting
             TransactionalProducer::init(cluster.options().clone(), config).await.map_err(|error| error.0)?;
         let mut load = Load::start(payloads, settings);
         let outcome = transactions::send_all(&mut producer, &mut load, duration).await;
+        load.metrics = producer.metrics();
         producer.close().await.map_err(|error| error.0)?;
         return outcome.map(|()| load).map_err(|error| error.reason().clone());
     }
@@ -403,6 +407,7 @@ async fn send_all(properties: &Properties, payloads: Payloads, settings: Setting
         }
     }
     producer.close().await;
+    load.metrics = producer.metrics();
     Ok(load)
 }
 
@@ -411,14 +416,20 @@ fn report_unsent(error: &Error) {
     eprintln!("{}", java::thrown(error));
 }
 
-fn print_metrics(all: &Latencies, requested: u64) {
+fn print_metrics(metrics: &ProducerMetrics, all: &Latencies, requested: u64) {
+    let ms = |duration: Duration| duration.as_secs_f64() * 1000.0;
     let tag = "{client-id=perf-producer-client}";
     say!("\n{:<80} Value", "Metric Name");
     for (name, value) in [
         ("producer-metrics:record-send-total", all.count as f64),
         ("producer-metrics:record-error-total", requested.saturating_sub(all.count) as f64),
-        ("producer-metrics:request-latency-avg", all.average()),
-        ("producer-metrics:request-latency-max", all.max as f64),
+        ("producer-metrics:request-latency-avg", ms(metrics.request_latency.average())),
+        ("producer-metrics:request-latency-max", ms(metrics.request_latency.max)),
+        ("producer-metrics:request-total", metrics.request_total as f64),
+        ("producer-metrics:record-queue-time-avg", ms(metrics.record_queue_time.average())),
+        ("producer-metrics:record-queue-time-max", ms(metrics.record_queue_time.max)),
+        ("producer-metrics:record-retry-total", metrics.record_retry_total as f64),
+        ("producer-metrics:produce-throttle-time-max", ms(metrics.produce_throttle_time.max)),
     ] {
         say!("{:<80}: {value:.3}", format!("{name}:{tag}"));
     }

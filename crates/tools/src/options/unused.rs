@@ -27,6 +27,9 @@ pub fn stray(arguments: &[String], index: usize) -> String {
 /// Describes an option that has no effect beside the options that `is_given` knows.
 pub fn option(option: &OptionDefinition, is_given: impl Fn(&str) -> bool) -> Option<String> {
     let name = option.name;
+    if name == "socket-buffer-size" {
+        return Some(format!("The option --{name} has no effect: the operating system chooses the size."));
+    }
     if let Some((_, other)) = OVERRIDDEN.iter().find(|(own, other)| *own == name && is_given(other)) {
         return Some(format!("The option --{name} has no effect with --{other}."));
     }
@@ -52,6 +55,14 @@ mod tests {
     use super::super::Parsed;
     use super::*;
     use crate::{TOOLS, ToolArguments, consumer_groups};
+
+    #[test]
+    fn the_size_of_a_socket_buffer_is_named_only_if_it_is_given() {
+        for (word, warnings) in [("--socket-buffer-size=1", 1), ("--topic=t", 0)] {
+            let parsed = Parsed::parse(crate::consumer_perf_test::COMMAND_LINE.options, &[word.to_owned()]);
+            assert_eq!(parsed.unwrap().unused().len(), warnings, "{word}");
+        }
+    }
 
     #[test]
     fn ignored_arguments_are_named() {

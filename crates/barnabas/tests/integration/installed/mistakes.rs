@@ -33,6 +33,20 @@ fn a_failure_of_a_part_is_a_failure() {
 }
 
 #[test]
+fn the_request_latency_of_the_performance_test_excludes_lingering() {
+    let user = User::new();
+    let node = user.start("barnabas");
+    let server = format!("--bootstrap-server localhost:{}", node.port);
+    let load = "--num-records 3 --record-size 1 --throughput 2 --command-property linger.ms=60000";
+    let output =
+        user.run(0, &format!("barnabas producer-perf-test --topic t {load} --print-metrics {server}"));
+    let last_number = |text: &str| text.rsplit(' ').next().unwrap().parse::<f64>().unwrap();
+    let record_ms = last_number(output.rsplit_once(" ms max latency").unwrap().0);
+    let request_ms = last_number(output.lines().find(|line| line.contains("request-latency-max")).unwrap());
+    assert!(0.0 < request_ms && request_ms < record_ms, "{output}");
+}
+
+#[test]
 fn each_argument_takes_effect_or_is_named() {
     let user = User::new();
     let node = user.start("barnabas");
