@@ -257,6 +257,7 @@ impl ConfigurationValues {
             [
                 self.stale_addresses(config),
                 self.too_many_replicas(config),
+                self.too_many_shards(config),
                 self.authorizer_mistakes(config),
                 self.unserved_metrics(config),
             ]

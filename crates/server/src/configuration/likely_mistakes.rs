@@ -16,6 +16,9 @@ const FACTORS: [(&str, &str); 3] = [
     ("default.replication.factor", "new topics without a factor of their own"),
 ];
 
+/// A small machine may have this many shards to match the other brokers.
+const HARMLESS_SHARDS_MAX: i64 = 16;
+
 impl ConfigurationValues {
     /// Warns about replication factors above 1 on a single node. This is not an error, because other brokers may join
     /// later.
@@ -42,6 +45,23 @@ impl ConfigurationValues {
             self.place_text(Some(SECURITY))
         );
         Vec::from_iter((is_set(SECURITY) && !is_set(METRICS_LISTENER)).then_some(warning))
+    }
+
+    pub(super) fn too_many_shards(&self, config: &StaticConfig) -> Vec<String> {
+        const SHARDS: &str = "barnabas.shards";
+        let given = config.i64(SHARDS);
+        let place = self.place_text(Some(SHARDS));
+        if given > i64::from(u16::MAX) {
+            return vec![format!("{place}: {SHARDS} has no effect above 65535, so each core gets one shard")];
+        }
+        if given <= HARMLESS_SHARDS_MAX {
+            return Vec::new();
+        }
+        let cores = std::thread::available_parallelism().map_or(1, |cores| cores.get() as i64);
+        let warning = format!(
+            "{place}: {SHARDS} is {given}, but the number of cores is {cores}. More shards only cost CPU, memory and open files"
+        );
+        Vec::from_iter((given > cores).then_some(warning))
     }
 
     pub(super) fn authorizer_mistakes(&self, config: &StaticConfig) -> Vec<String> {
@@ -110,6 +130,13 @@ mod tests {
     }
 
     const ONE: &str = "transaction.state.log.replication.factor=1";
+
+    #[test]
+    fn far_more_shards_than_cores_cause_a_warning() {
+        check("barnabas.shards=16", &[ONE], &[]);
+        check("barnabas.shards=60000", &[ONE], &["f:7: barnabas.shards is 60000, but"]);
+        check("barnabas.shards=100000", &[ONE], &["f:7: barnabas.shards has no effect"]);
+    }
 
     #[test]
     fn a_single_node_is_warned_of_more_than_one_replica() {
