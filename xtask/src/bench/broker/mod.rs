@@ -209,18 +209,20 @@ impl BrokerBench {
 
     fn write(&self, loads: &[Load], samples: &[Sample]) -> Result<()> {
         let quick = if self.quick { "; quick, so its figures mean nothing" } else { "" };
-        let rounds = self.rounds.max(1);
+        let plural =
+            |count: usize, noun: &str| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+        let rounds = plural(self.rounds.max(1), "round");
         let (name, about) = if self.nodes == 1 {
             let run = format!(
-                "`cargo xtask bench`: {rounds} round(s), {} processor(s) for the broker, the client on another{quick}",
-                self.shards
+                "`cargo xtask bench`: {rounds}, {} for the broker, the client on another{quick}",
+                plural(self.shards, "processor")
             );
             ("", ("Benchmarks of one node", run, "benchmarks.svg"))
         } else {
             let run = format!(
-                "`cargo xtask bench --nodes 3`: {rounds} round(s), three nodes and the client on all processors, \
-                 {} shard(s) for each node of Barnabas unless the load says otherwise{quick}",
-                self.shards
+                "`cargo xtask bench --nodes 3`: {rounds}, three nodes and the client on all processors, \
+                 {} for each node of Barnabas unless the load says otherwise{quick}",
+                plural(self.shards, "shard")
             );
             ("-CLUSTER", ("Benchmarks of three nodes", run, "benchmarks-cluster.svg"))
         };

@@ -113,7 +113,7 @@ pub fn document(loads: &[Load], samples: &[Sample], about: &About<'_>) -> String
     let _ = writeln!(
         text,
         "\nMeasured by {run}.\n\n\
-         Each figure is the median of the rounds, with their range. Less is better, except where marked ↑. \
+         With several rounds, a figure is their median, with the range. Less is better, except where marked ↑. \
          [The method](README.md#method) explains the ratios and the floor.\n\n\
          ## The loads and their other figures\n\n| Load | Figure {COLUMNS}"
     );

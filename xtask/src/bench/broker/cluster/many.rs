@@ -40,7 +40,7 @@ pub fn measure(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     figures.push(less(
         "open files, largest node",
         largest(&cluster, |one| Ok(one.open_files()? as f64))?,
-        "",
+        "files",
     ));
     let before = cluster.cpu_seconds()?;
     let idle = Duration::from_secs(10);
