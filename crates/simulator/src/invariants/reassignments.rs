@@ -114,7 +114,11 @@ pub fn check_change(before: &PartitionState, after: &PartitionState) -> Result<(
         return Ok(());
     }
     let is_new = |one: &&MachineIndex| before.adding.contains(one) || !before.replicas.contains(one);
-    match after.replicas.iter().filter(is_new).find(|one| !after.in_sync.contains(one)) {
+    // An unclean election in the same record replaces the in-sync replicas. That is harmless if no replica is dropped.
+    let is_replaced = before.leader.is_none() && after.is_recovering && before.replicas == after.replicas;
+    let is_in_sync =
+        |one: &MachineIndex| after.in_sync.contains(one) || is_replaced && before.in_sync.contains(one);
+    match after.replicas.iter().filter(is_new).find(|one| !is_in_sync(one)) {
         Some(one) => {
             Err(format!("machine {one} became a replica before it was in sync: {before:?} became {after:?}"))
         }
