@@ -248,7 +248,7 @@ impl Partition {
     pub fn on_follower_fetch(&mut self, now: Time, fetch: &FollowerFetch) -> Result<bool, ErrorCode> {
         let end = self.log.log_end_offset();
         match self.replica.on_follower_fetch(fetch, end, now.monotonic_us) {
-            Ok(_) => Ok(self.replica.propose_expansion(fetch.node)),
+            Ok(_) => Ok(self.replica.propose_expansion(fetch.node, now.monotonic_us)),
             // The fetcher may have been made a replica by metadata that this node has not seen yet.
             // UNKNOWN_LEADER_EPOCH makes it retry.
             Err(FollowerRefused::NotAReplica) => Err(ErrorCode::UnknownLeaderEpoch),
@@ -258,9 +258,14 @@ impl Partition {
 
     /// Proposes an ISR expansion if any follower outside the ISR is known to have caught up. Returns true if the
     /// proposal must be sent to the controller.
-    pub fn propose_any_expansion(&mut self) -> bool {
+    pub fn propose_any_expansion(&mut self, now: Time) -> bool {
         let nodes: Vec<NodeId> = self.replica.followers().iter().map(|follower| follower.node).collect();
-        nodes.into_iter().any(|node| self.replica.propose_expansion(node))
+        nodes.into_iter().any(|node| self.replica.propose_expansion(node, now.monotonic_us))
+    }
+
+    /// Whether a follower may join the ISR once its fetch session has read this partition again.
+    pub fn awaits_follower_fetch(&self, now: Time) -> bool {
+        self.replica.followers().iter().any(|follower| self.replica.awaits_fetch(follower, now.monotonic_us))
     }
 
     /// Applies the leader's high watermark and log start offset. Returns true if either moved.

@@ -154,7 +154,7 @@ impl Shard {
                 (false, true) => answered.push_back(id),
                 // Only the first read of a fetch records the follower's progress.
                 (false, false)
-                    if !conditions.is_first_read && self.has_older_progress(&id, &entry.item, conditions) =>
+                    if !conditions.is_first_read && self.has_stale_progress(turn, &id, &entry.item, conditions) =>
                 {
                     unread.push_back(id);
                 }
@@ -170,16 +170,18 @@ impl Shard {
         outcomes
     }
 
-    /// Whether a delayed fetch has replaced the follower's offsets in `item` with lower ones.
-    fn has_older_progress(
+    /// Whether a delayed fetch has replaced the follower's offsets in `item` with lower ones, or the follower needs a
+    /// new fetch to join the ISR.
+    fn has_stale_progress(
         &self,
+        turn: &Turn,
         id: &TopicIdPartition,
         item: &PartitionFetch,
         conditions: &FetchConditions,
     ) -> bool {
         let Some(partition) = self.partitions.get(id) else { return false };
         partition.replica.follower(NodeId(conditions.replica_id)).is_some_and(|known| {
-            known.log_end_offset.0 < item.fetch_offset || known.log_start_offset.0 < item.log_start_offset
+            known.log_end_offset.0 < item.fetch_offset || known.log_start_offset.0 < item.log_start_offset || partition.replica.awaits_fetch(known, turn.now.monotonic_us)
         })
     }
 

@@ -43,7 +43,7 @@ pub struct Follower {
     pub(crate) is_stuck: bool,
     /// The broker epoch in which the replica's log directory is offline. Only a restart brings a directory back.
     pub(crate) offline_epoch: Option<i64>,
-    /// The time of the last fetch.
+    /// The time of the last fetch, or `None` if the follower has left the ISR since.
     fetched_us: Option<u64>,
     leader_end_at_fetch: Offset,
 }
@@ -97,6 +97,15 @@ impl Follower {
         self.fetched_us = Some(now_us);
         self.broker_epoch = Some(fetch.broker_epoch);
         Ok(())
+    }
+
+    /// Called when the follower leaves the ISR. Its earlier fetches must not bring it back.
+    pub(crate) fn on_removed(&mut self) {
+        self.fetched_us = None;
+    }
+
+    pub(crate) fn has_fetched_recently(&self, now_us: u64, lag_max_us: u64) -> bool {
+        self.fetched_us.is_some_and(|at| now_us.saturating_sub(at) <= lag_max_us)
     }
 
     /// Microseconds since the follower was last caught up with the leader, or `u64::MAX` if it never was.

@@ -156,6 +156,7 @@ impl ReplicaState {
             if before.contains(&follower.node) && !self.in_sync_replicas.contains(&follower.node) {
                 follower.caught_up_us = None;
                 follower.is_stuck = true;
+                follower.on_removed();
             }
         }
         if begins {
@@ -326,9 +327,9 @@ impl ReplicaState {
         self.high_watermark >= self.epoch_start || is_planted(Planted::LogEndGuessed)
     }
 
-    /// Proposes adding a follower to the ISR if it has caught up and its broker is eligible. Returns true if a new
-    /// proposal was made.
-    pub fn propose_expansion(&mut self, node: NodeId) -> bool {
+    /// Proposes adding a follower to the ISR if a recent fetch shows that it has caught up, and its broker is eligible.
+    /// Returns true if a new proposal was made.
+    pub fn propose_expansion(&mut self, node: NodeId, now_us: u64) -> bool {
         if !self.is_leader() || self.in_sync_replicas.contains(&node) {
             return false;
         }
@@ -347,10 +348,23 @@ impl ReplicaState {
         if !reached || !self.is_eligible(follower) {
             return false;
         }
+        // The offset alone proves nothing: below `min.insync.replicas`, the high watermark stays at the last offset of
+        // a follower that is cut off.
+        if !follower.has_fetched_recently(now_us, self.lag_max_us) {
+            return false;
+        }
         let mut set = self.in_sync_replicas.clone();
         set.push(node);
         self.propose(set);
         true
+    }
+
+    /// Whether an eligible follower cannot join the ISR before it has fetched again. A fetch session skips idle
+    /// partitions, so the caller must make it read this one.
+    pub fn awaits_fetch(&self, follower: &Follower, now_us: u64) -> bool {
+        !self.in_sync_replicas.contains(&follower.node)
+            && !follower.has_fetched_recently(now_us, self.lag_max_us)
+            && self.is_eligible(follower)
     }
 
     /// Whether `propose_expansion` was called in vain since the last proposal. The caller must then try again after a
@@ -412,6 +426,12 @@ impl ReplicaState {
                 {
                     change.stage = Stage::AwaitingImage;
                     return AlterationOutcome::Nothing;
+                }
+                for follower in &mut self.followers {
+                    let was_in_sync = self.in_sync_replicas.contains(&follower.node);
+                    if was_in_sync && !altered.in_sync_replicas.contains(&follower.node) {
+                        follower.on_removed();
+                    }
                 }
                 self.partition_epoch = altered.partition_epoch;
                 self.in_sync_replicas = altered.in_sync_replicas;

@@ -13,6 +13,7 @@ mod fenced_fetches;
 mod fuzz;
 mod groups;
 mod hanging_transactions;
+mod joining_the_isr;
 mod kept_records;
 mod life;
 mod log_directories;

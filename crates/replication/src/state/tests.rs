@@ -70,13 +70,14 @@ fn a_follower_in_an_offline_directory_stays_out_until_its_broker_restarts() {
     fetch(&mut state, TWO, 10, 10, 5);
     state.assign(assignment(ONE, 3, 8, &[ONE]), Offset(10), 6);
     state.mark_offline_followers(|node| (node == TWO).then_some(12));
-    assert!(!state.propose_expansion(TWO));
+    fetch(&mut state, TWO, 10, 10, 6);
+    assert!(!state.propose_expansion(TWO, 6));
 
     state.brokers = Arc::new([(ONE, 11), (TWO, 20)].into_iter().collect());
     let fetch =
         FollowerFetch { node: TWO, fetch_offset: Offset(10), log_start_offset: Offset(0), broker_epoch: 20 };
     state.on_follower_fetch(&fetch, Offset(10), 7).unwrap();
-    assert!(state.propose_expansion(TWO));
+    assert!(state.propose_expansion(TWO, 7));
 }
 
 #[test]
@@ -126,7 +127,7 @@ fn a_follower_outside_the_set_that_cannot_append_holds_nothing_up() {
 fn a_refused_follower_holds_nothing_up() {
     let mut state = leader(&[ONE], 1);
     fetch(&mut state, TWO, 12, 12, 5000);
-    assert!(state.propose_expansion(TWO));
+    assert!(state.propose_expansion(TWO, 5000));
     let number = state.take_proposal(11).unwrap().number;
     state.on_altered(number, Err(ErrorCode::IneligibleReplica));
     state.advance(own(14), 5100);
@@ -183,9 +184,9 @@ fn followers_outside_the_set_are_unknown_in_a_new_epoch() {
         let mut state = leader(&in_sync, 1);
         fetch(&mut state, TWO, 10, 10, 5);
         state.assign(assignment(ONE, epoch, 8, &in_sync), Offset(10), 6);
-        assert_eq!(state.propose_expansion(TWO), joins, "{epoch} {in_sync:?}");
+        assert_eq!(state.propose_expansion(TWO, 5), joins, "{epoch} {in_sync:?}");
         fetch(&mut state, TWO, 0, 10, 7);
-        assert!(!state.propose_expansion(TWO), "its log is empty");
+        assert!(!state.propose_expansion(TWO, 7), "its log is empty");
     }
 }
 
@@ -242,8 +243,38 @@ fn conditions_for_joining_the_set() {
             broker_epoch,
         };
         state.on_follower_fetch(&fetch, Offset(12), 10).unwrap();
-        assert_eq!(state.propose_expansion(TWO), joins, "{offset} {broker_epoch} {active}");
-        assert!(!state.propose_expansion(TWO), "only once");
+        assert_eq!(state.propose_expansion(TWO, 10), joins, "{offset} {broker_epoch} {active}");
+        assert!(!state.propose_expansion(TWO, 10), "only once");
+    }
+}
+
+#[test]
+fn a_removed_follower_joins_only_after_another_fetch() {
+    for is_removed_by_leader in [true, false] {
+        let mut state = leader(&[ONE, TWO], 2);
+        fetch(&mut state, TWO, 10, 10, 0);
+        fetch(&mut state, TWO, 10, 12, 100);
+        fetch(&mut state, TWO, 10, 12, 5000);
+        if is_removed_by_leader {
+            assert!(state.propose_shrink(Offset(12), 5000));
+            let number = state.take_proposal(11).unwrap().number;
+            state.on_altered(number, Ok(altered(8, &[ONE])));
+        } else {
+            state.assign(assignment(ONE, 3, 8, &[ONE]), Offset(12), 5000);
+        }
+        assert!(!state.propose_expansion(TWO, 5000), "{is_removed_by_leader}");
+        fetch(&mut state, TWO, 12, 12, 5001);
+        assert!(state.propose_expansion(TWO, 5001), "{is_removed_by_leader}");
+    }
+}
+
+#[test]
+fn an_old_fetch_lets_no_follower_join() {
+    for (now_us, joins) in [(LAG_US, true), (LAG_US + 1, false)] {
+        let mut state = leader(&[ONE], 1);
+        fetch(&mut state, TWO, 10, 10, 0);
+        assert_eq!(state.awaits_fetch(state.follower(TWO).unwrap(), now_us), !joins);
+        assert_eq!(state.propose_expansion(TWO, now_us), joins);
     }
 }
 
@@ -252,7 +283,7 @@ fn joining_replicas_count_at_once_and_leaving_ones_until_the_decision() {
     let mut state = leader(&[ONE], 2);
     fetch(&mut state, TWO, 10, 10, 5000);
     assert!(!state.has_enough_to_acknowledge());
-    assert!(state.propose_expansion(TWO));
+    assert!(state.propose_expansion(TWO, 5000));
     assert!(state.has_enough_to_acknowledge());
     assert!(!state.has_enough_in_sync());
     let proposal = state.take_proposal(11).unwrap();
@@ -291,7 +322,7 @@ fn answers_of_the_controller() {
     ] {
         let mut state = leader(&[ONE], 1);
         fetch(&mut state, TWO, 10, 10, 0);
-        assert!(state.propose_expansion(TWO));
+        assert!(state.propose_expansion(TWO, 0));
         let number = state.take_proposal(11).unwrap().number;
         assert_eq!(state.on_altered(number + 1, answer.clone()), Nothing, "the answer to another change");
         assert_eq!(state.on_altered(number, answer.clone()), expected, "{answer:?}");
@@ -304,13 +335,13 @@ fn answers_of_the_controller() {
 fn an_expansion_during_a_pending_change_is_remembered_until_the_next_proposal() {
     let mut state = leader(&[ONE], 1);
     fetch(&mut state, TWO, 10, 10, 0);
-    assert!(state.propose_expansion(TWO));
+    assert!(state.propose_expansion(TWO, 0));
     let number = state.take_proposal(11).unwrap().number;
     assert!(!state.has_deferred_expansion());
-    assert!(!state.propose_expansion(TWO));
+    assert!(!state.propose_expansion(TWO, 0));
     state.on_altered(number, Err(ErrorCode::IneligibleReplica));
     assert!(state.has_deferred_expansion());
-    assert!(state.propose_expansion(TWO));
+    assert!(state.propose_expansion(TWO, 0));
     assert!(!state.has_deferred_expansion());
 }
 
@@ -319,7 +350,7 @@ fn only_a_newer_image_ends_a_pending_change() {
     for (partition_epoch, pending) in [(7, true), (8, false)] {
         let mut state = leader(&[ONE], 1);
         fetch(&mut state, TWO, 10, 10, 0);
-        assert!(state.propose_expansion(TWO));
+        assert!(state.propose_expansion(TWO, 0));
         assert_eq!(
             state.assign(assignment(ONE, 3, partition_epoch, &[ONE]), Offset(12), 0),
             LeadershipChange::Leads

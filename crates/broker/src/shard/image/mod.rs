@@ -174,7 +174,7 @@ impl Shard {
         }
         let cluster = &self.cluster;
         partition.replica.mark_offline_followers(|node| cluster.epoch_with_offline_directory(&state, node));
-        if partition.propose_any_expansion() {
+        if partition.propose_any_expansion(turn.now) {
             self.request_alteration(id);
         }
         if assigned == LeadershipChange::Leads {

@@ -121,7 +121,7 @@ impl Shard {
             // Propose the followers that caught up while the request was pending. After a refusal, that needs news of
             // a follower, or the same proposal would be refused again and again.
             let has_news = error.is_none() || partition.replica.has_deferred_expansion();
-            if has_news && partition.propose_any_expansion() {
+            if has_news && partition.propose_any_expansion(turn.now) {
                 self.request_alteration(id);
             }
             self.partitions.mark_changed(slot);
@@ -166,10 +166,10 @@ impl Shard {
                 );
                 turn.log(Level::Warning, text);
                 self.request_alteration(id);
-            } else if partition.propose_any_expansion() {
+            } else if partition.propose_any_expansion(turn.now) {
                 // A controller that had refused a demoted follower may have been replaced, and no image says so.
                 self.request_alteration(id);
-            } else if partition.advance_high_watermark(turn.now) {
+            } else if partition.advance_high_watermark(turn.now) || partition.awaits_follower_fetch(turn.now) {
                 // The high watermark can advance here even without an ISR change. A follower outside the ISR holds it
                 // back only for as long as that follower counts as recently caught up.
                 self.partitions.mark_changed(slot);
@@ -189,9 +189,9 @@ impl Shard {
             let Some(partition) = self.partitions.at_mut(slot) else { continue };
             partition.replica.brokers = self.replication.active_brokers.clone();
             let id = partition.id;
-            if partition.propose_any_expansion() {
+            if partition.propose_any_expansion(turn.now) {
                 self.request_alteration(id);
-            } else if self.partitions.at_mut(slot).is_some_and(|at| at.advance_high_watermark(turn.now)) {
+            } else if partition.advance_high_watermark(turn.now) || partition.awaits_follower_fetch(turn.now) {
                 self.partitions.mark_changed(slot);
             }
         }
