@@ -32,6 +32,7 @@ pub use group_offsets::PartitionLag;
 pub use groups::{GroupDescription, GroupFilter, GroupListing, MemberDescription};
 pub use share_groups::ShareOffset;
 
+use crate::boxed::BoxFuture;
 use crate::{Cluster, Error};
 
 /// `timeout_ms` of requests that change the cluster.
@@ -192,39 +193,43 @@ impl Admin {
         Ok(found)
     }
 
-    async fn offsets_once(
-        &self,
-        wanted: &[&(TopicPartition, i64)],
-        found: &mut BTreeMap<TopicPartition, Result<i64, Error>>,
-    ) {
-        let mut by_leader: BTreeMap<NodeId, Vec<&(TopicPartition, i64)>> = BTreeMap::new();
-        for one in wanted {
-            let (partition, _) = one;
-            match self.cluster.leader(&partition.topic, partition.partition).await {
-                Ok(leader) => by_leader.entry(leader).or_default().push(one),
-                Err(error) => drop(found.insert(partition.clone(), Err(error))),
+    fn offsets_once<'a>(
+        &'a self,
+        wanted: &'a [&'a (TopicPartition, i64)],
+        found: &'a mut BTreeMap<TopicPartition, Result<i64, Error>>,
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let mut by_leader: BTreeMap<NodeId, Vec<&(TopicPartition, i64)>> = BTreeMap::new();
+            for one in wanted {
+                let (partition, _) = one;
+                match self.cluster.leader(&partition.topic, partition.partition).await {
+                    Ok(leader) => by_leader.entry(leader).or_default().push(one),
+                    Err(error) => drop(found.insert(partition.clone(), Err(error))),
+                }
             }
-        }
-        for (leader, wanted) in by_leader {
-            match self.call_node(leader.0, &list_offsets(&wanted)).await {
-                Ok(response) => {
-                    for topic in response.topics {
-                        let name: Arc<str> = topic.name.as_str().into();
-                        for one in topic.partitions {
-                            let outcome = Error::check(one.error_code, None).map(|()| one.offset);
-                            let partition =
-                                TopicPartition { topic: Arc::clone(&name), partition: one.partition_index };
-                            found.insert(partition, outcome);
+            for (leader, wanted) in by_leader {
+                match self.call_node(leader.0, &list_offsets(&wanted)).await {
+                    Ok(response) => {
+                        for topic in response.topics {
+                            let name: Arc<str> = topic.name.as_str().into();
+                            for one in topic.partitions {
+                                let outcome = Error::check(one.error_code, None).map(|()| one.offset);
+                                let partition = TopicPartition {
+                                    topic: Arc::clone(&name),
+                                    partition: one.partition_index,
+                                };
+                                found.insert(partition, outcome);
+                            }
+                        }
+                    }
+                    Err(error) => {
+                        for (partition, _) in wanted {
+                            found.insert(partition.clone(), Err(error.clone()));
                         }
                     }
                 }
-                Err(error) => {
-                    for (partition, _) in wanted {
-                        found.insert(partition.clone(), Err(error.clone()));
-                    }
-                }
             }
-        }
+        })
     }
 }
 

@@ -22,6 +22,7 @@ use cache::State;
 pub(crate) use failover::{CoordinatorRole, Role};
 use pool::{Pool, Purpose};
 
+use crate::boxed::BoxFuture;
 use crate::connection::LATE_AFTER;
 use crate::random::SHARED;
 use crate::{
@@ -138,55 +139,61 @@ impl Cluster {
 
     /// Returns an open connection, or else connects to a known node. The bootstrap servers may have left the cluster,
     /// so they are only tried if no node is known yet or none of the known nodes responds (KIP-899).
-    async fn nearest(&self) -> Result<Connection, Error> {
-        if let Some(open) = self.pool.any() {
-            return Ok(open);
-        }
-        let mut known: Vec<_> = self.state().metadata.brokers.values().map(|b| b.address()).collect();
-        // Start at a random broker, so that clients do not all connect to the same one.
-        let first = SHARED.below(known.len());
-        known.rotate_left(first);
-        let config = self.config();
-        if known.is_empty() && !std::mem::replace(&mut self.state().has_checked_names, true) {
-            check_names(config).await?;
-        }
-        let uses_bootstrap = known.is_empty() || self.options().rebootstraps;
-        let bootstrap =
-            config.bootstrap_servers.iter().filter(|server| uses_bootstrap && !known.contains(server));
-        let mut last = None;
-        for address in known.iter().chain(bootstrap) {
-            match self.connect(address).await {
-                Ok(connection) => return Ok(connection),
-                // The other brokers would refuse the same credentials, and each attempt counts as a failed login.
-                Err(error) if error.code() == Some(ErrorCode::SaslAuthenticationFailed) => return Err(error),
-                // Keep the error that says what to change, if the next broker is merely down.
-                Err(_) if matches!(&last, Some(earlier) if Error::prevents_connecting(earlier)) => {}
-                Err(error) => last = Some(error),
+    fn nearest(&self) -> BoxFuture<'_, Result<Connection, Error>> {
+        Box::pin(async move {
+            if let Some(open) = self.pool.any() {
+                return Ok(open);
             }
-        }
-        Err(last.unwrap_or_else(|| Error::Config("no bootstrap server is given".to_owned())))
+            let mut known: Vec<_> = self.state().metadata.brokers.values().map(|b| b.address()).collect();
+            // Start at a random broker, so that clients do not all connect to the same one.
+            let first = SHARED.below(known.len());
+            known.rotate_left(first);
+            let config = self.config();
+            if known.is_empty() && !std::mem::replace(&mut self.state().has_checked_names, true) {
+                check_names(config).await?;
+            }
+            let uses_bootstrap = known.is_empty() || self.options().rebootstraps;
+            let bootstrap =
+                config.bootstrap_servers.iter().filter(|server| uses_bootstrap && !known.contains(server));
+            let mut last = None;
+            for address in known.iter().chain(bootstrap) {
+                match self.connect(address).await {
+                    Ok(connection) => return Ok(connection),
+                    // The other brokers would refuse the same credentials, and each attempt counts as a failed login.
+                    Err(error) if error.code() == Some(ErrorCode::SaslAuthenticationFailed) => {
+                        return Err(error);
+                    }
+                    // Keep the error that says what to change, if the next broker is merely down.
+                    Err(_) if matches!(&last, Some(earlier) if Error::prevents_connecting(earlier)) => {}
+                    Err(error) => last = Some(error),
+                }
+            }
+            Err(last.unwrap_or_else(|| Error::Config("no bootstrap server is given".to_owned())))
+        })
     }
 
     /// A connection to the active controller. Each call asks a controller which one is active (KIP-919), because that
     /// may have changed. If none is active, asks again until the request timeout.
-    async fn active_controller(&self) -> Result<Connection, Error> {
-        let deadline = Instant::now() + self.config().request_timeout;
-        for tries in 0.. {
-            let request = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
-            let response = self.nearest().await?.call(&request).await?;
-            Error::check(response.error_code, response.error_message.as_ref())?;
-            self.state().metadata.merge_controllers(&response);
-            let active = NodeId(response.controller_id);
-            let address = self.state().metadata.brokers.get(&active).map(|node| node.address());
-            if let Some(address) = address {
-                return self.connect(&address).await;
+    fn active_controller(&self) -> BoxFuture<'_, Result<Connection, Error>> {
+        Box::pin(async move {
+            let deadline = Instant::now() + self.config().request_timeout;
+            for tries in 0.. {
+                let request = DescribeClusterRequest { endpoint_type: CONTROLLERS, ..Default::default() };
+                let response = self.nearest().await?.call(&request).await?;
+                Error::check(response.error_code, response.error_message.as_ref())?;
+                self.state().metadata.merge_controllers(&response);
+                let active = NodeId(response.controller_id);
+                let address = self.state().metadata.brokers.get(&active).map(|node| node.address());
+                if let Some(address) = address {
+                    return self.connect(&address).await;
+                }
+                if Instant::now() >= deadline {
+                    break;
+                }
+                sleep(self.config().backoff(tries)).await;
             }
-            if Instant::now() >= deadline {
-                break;
-            }
-            sleep(self.config().backoff(tries)).await;
-        }
-        Err(Error::TimedOut("no controller is active".to_owned()))
+            Err(Error::TimedOut("no controller is active".to_owned()))
+        })
     }
 
     /// A connection to the node with this id. Refreshes the metadata first if the node's address is unknown.
@@ -240,30 +247,32 @@ impl Cluster {
         self.fetch_metadata(Some(topics), true).await
     }
 
-    async fn fetch_metadata(
-        &self,
-        topics: Option<&[&str]>,
+    fn fetch_metadata<'a>(
+        &'a self,
+        topics: Option<&'a [&'a str]>,
         allow_auto_topic_creation: bool,
-    ) -> Result<MetadataResponse, Error> {
-        let topics = topics.map(|names| {
-            let topic =
-                |name: &&str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
-            names.iter().map(topic).collect()
-        });
-        let request = MetadataRequest { topics, allow_auto_topic_creation, ..Default::default() };
-        let request = &request;
-        let response = self.ask_any(|connection| async move { connection.call(request).await }).await?;
-        Error::check(response.error_code, None)?;
-        self.state().merge(&response, Instant::now());
-        if request.topics.is_none() {
-            self.state().remove_unlisted(&response);
-        }
-        for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
-            let name = topic.name.as_deref().unwrap_or_default();
-            let code = ErrorCode::from(topic.error_code);
-            (self.config().warn)(&format!("Error while fetching metadata of topic {name}: {code}"));
-        }
-        Ok(response)
+    ) -> BoxFuture<'a, Result<MetadataResponse, Error>> {
+        Box::pin(async move {
+            let topics = topics.map(|names| {
+                let topic =
+                    |name: &&str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
+                names.iter().map(topic).collect()
+            });
+            let request = MetadataRequest { topics, allow_auto_topic_creation, ..Default::default() };
+            let request = &request;
+            let response = self.ask_any(|connection| async move { connection.call(request).await }).await?;
+            Error::check(response.error_code, None)?;
+            self.state().merge(&response, Instant::now());
+            if request.topics.is_none() {
+                self.state().remove_unlisted(&response);
+            }
+            for topic in response.topics.iter().filter(|topic| topic.error_code != 0) {
+                let name = topic.name.as_deref().unwrap_or_default();
+                let code = ErrorCode::from(topic.error_code);
+                (self.config().warn)(&format!("Error while fetching metadata of topic {name}: {code}"));
+            }
+            Ok(response)
+        })
     }
 
     /// The topic with all its partitions. Fetched from the cluster if it is not known, or older than
@@ -329,10 +338,16 @@ impl Cluster {
         unreachable!("the loop ends by returning")
     }
 
-    async fn connect_to_coordinator(&self, kind: CoordinatorKind, key: &str) -> Result<Connection, Error> {
-        let address = self.find_coordinator(kind, key).await?;
-        let role = CoordinatorRole { cluster: self.clone(), kind, key: key.to_owned() };
-        self.open_coordinator(&address, role, Purpose::Coordinator).await
+    fn connect_to_coordinator<'a>(
+        &'a self,
+        kind: CoordinatorKind,
+        key: &'a str,
+    ) -> BoxFuture<'a, Result<Connection, Error>> {
+        Box::pin(async move {
+            let address = self.find_coordinator(kind, key).await?;
+            let role = CoordinatorRole { cluster: self.clone(), kind, key: key.to_owned() };
+            self.open_coordinator(&address, role, Purpose::Coordinator).await
+        })
     }
 
     /// A second connection to a group's coordinator, for requests that must not wait behind a join on the first.

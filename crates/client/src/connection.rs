@@ -23,12 +23,14 @@ use tokio::sync::{OnceCell, mpsc, oneshot};
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+use frames::AnyRequest;
 pub(crate) use opening::TLS_FAILURE;
 use opening::{Endpoint, Opened};
 use tasks::{Outgoing, PendingResponses, Reply, Shared, Tasks};
 
 #[cfg(not(feature = "tls"))]
 pub(crate) use crate::absent::encryption;
+use crate::boxed::{BoxFuture, SyncFuture};
 use crate::cluster::CoordinatorRole;
 use crate::throttle::Throttle;
 use crate::{ClientConfig, Error, Security};
@@ -148,14 +150,13 @@ impl Connection {
 
     /// Sends a request in the highest version that both sides support, and waits for the response.
     pub async fn call<R: ApiRequest>(&self, request: &R) -> Result<R::Response, Error> {
-        let version = self.version(R::KEY)?;
-        self.call_version(request, version).await
+        self.call_within(request, self.version(R::KEY)?, self.request_timeout()).await
     }
 
     /// Like `call`, with a version of at most `max`.
     pub async fn call_at_most<R: ApiRequest>(&self, request: &R, max: i16) -> Result<R::Response, Error> {
         let version = self.version(R::KEY)?.min(max);
-        self.call_version(request, version).await
+        self.call_within(request, version, self.request_timeout()).await
     }
 
     /// Like `call`, in exactly this version.
@@ -171,8 +172,28 @@ impl Connection {
         version: i16,
         time_limit: Duration,
     ) -> Result<R::Response, Error> {
-        let answer = self.inner.queue(request, version, time_limit)?;
-        let response = self.inner.response::<R>(answer, version, time_limit);
+        let frame = self.round_trip(request, version, time_limit).await?;
+        self.inner.decode::<R>(frame, version)
+    }
+
+    /// The part of a call that is the same for all APIs.
+    fn round_trip(
+        &self,
+        request: &dyn AnyRequest,
+        version: i16,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<Bytes, Error>> {
+        let answer = self.inner.queue(request, version, time_limit);
+        Box::pin(async move { self.unless_moved(answer?, time_limit).await })
+    }
+
+    /// Waits for a response, but gives up if it is late and the coordinator has moved.
+    async fn unless_moved(
+        &self,
+        answer: oneshot::Receiver<Bytes>,
+        time_limit: Duration,
+    ) -> Result<Bytes, Error> {
+        let response = self.inner.response(answer, time_limit);
         let Some(coordinator) = &self.coordinator else { return response.await };
         let moved = async {
             tokio::time::sleep(LATE_AFTER).await;
@@ -198,7 +219,7 @@ impl Connection {
         let time_limit = self.request_timeout();
         let answer = self.inner.queue(request, version, time_limit)?;
         let inner = Arc::clone(&self.inner);
-        Ok(async move { inner.response::<R>(answer, version, time_limit).await })
+        Ok(async move { inner.decode::<R>(inner.response(answer, time_limit).await?, version) })
     }
 
     /// Sends a request that has no response (Produce with acks=0).
@@ -243,9 +264,9 @@ impl Inner {
     }
 
     /// Queues the request and returns the channel on which its response will arrive.
-    fn queue<R: ApiRequest>(
+    fn queue(
         &self,
-        request: &R,
+        request: &dyn AnyRequest,
         version: i16,
         time_limit: Duration,
     ) -> Result<oneshot::Receiver<Bytes>, Error> {
@@ -261,16 +282,9 @@ impl Inner {
     /// Waits for a response. On a timeout, the connection is closed, as in Kafka's clients, and the next request opens
     /// a new one. The reason is that the broker's host may be gone, which the operating system would take about 15
     /// minutes to notice.
-    async fn response<R: ApiRequest>(
-        &self,
-        answer: oneshot::Receiver<Bytes>,
-        version: i16,
-        time_limit: Duration,
-    ) -> Result<R::Response, Error> {
-        let throttle = &self.shared.throttle;
-        match throttle.timeout(time_limit, answer).await {
-            Some(Ok(frame)) => frames::decode::<R>(frame, version)
-                .inspect(|response| throttle.on_response(R::throttle_time_ms(response))),
+    async fn response(&self, answer: oneshot::Receiver<Bytes>, time_limit: Duration) -> Result<Bytes, Error> {
+        match self.shared.throttle.timeout(time_limit, answer).await {
+            Some(Ok(frame)) => Ok(frame),
             Some(Err(_)) => Err(self.reason_for_closing().await),
             None => {
                 // Close the connection only if the oldest pending response is overdue too. The broker may legitimately
@@ -283,19 +297,27 @@ impl Inner {
         }
     }
 
+    fn decode<R: ApiRequest>(&self, frame: Bytes, version: i16) -> Result<R::Response, Error> {
+        let response = frames::decode::<R>(frame, version)?;
+        self.shared.throttle.on_response(R::throttle_time_ms(&response));
+        Ok(response)
+    }
+
     /// If the broker closed the connection at the first request of a client without credentials, finds out whether it
     /// wants a login.
-    async fn reason_for_closing(&self) -> Error {
-        let Shared { endpoint, versions, has_answered, .. } = &*self.shared;
-        let may_lack_login = endpoint.security.login.is_none()
-            && !has_answered.load(Ordering::Acquire)
-            && common_version(versions, ApiKey::SaslHandshake).is_ok();
-        if may_lack_login
-            && let Some(error) = self.missing_login.get_or_init(|| Box::pin(endpoint.missing_login())).await
-        {
-            return error.clone();
-        }
-        self.shared.ending()
+    fn reason_for_closing(&self) -> SyncFuture<'_, Error> {
+        Box::pin(async move {
+            let Shared { endpoint, versions, has_answered, .. } = &*self.shared;
+            let may_lack_login = endpoint.security.login.is_none()
+                && !has_answered.load(Ordering::Acquire)
+                && common_version(versions, ApiKey::SaslHandshake).is_ok();
+            if may_lack_login
+                && let Some(error) = self.missing_login.get_or_init(|| endpoint.missing_login()).await
+            {
+                return error.clone();
+            }
+            self.shared.ending()
+        })
     }
 
     /// The time at which the next response is overdue.

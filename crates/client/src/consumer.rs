@@ -50,6 +50,7 @@ pub use stream::RecordStream;
 pub use subscription::Pattern;
 pub use transactions::GroupMetadata;
 
+use crate::boxed::boxed;
 use crate::{ClientKind, Cluster, ConsumerMetrics, ConsumerRecord, Error, Properties, check_properties};
 use fetcher::{FetchPosition, Fetcher, PartitionError};
 use group::{Group, Identity, Joined};
@@ -198,7 +199,7 @@ impl Consumer {
             let options = self.options();
             // The next commit is not that of a member, so it must wait until the consumer has left.
             self.committing =
-                self.leave("the consumer has assigned partitions itself").map(|it| runtime.spawn(it));
+                self.leave("the consumer has assigned partitions itself").map(|it| runtime.spawn(boxed(it)));
             self.group = self
                 .config
                 .group_id
@@ -446,10 +447,10 @@ impl Consumer {
         };
         let cluster = self.cluster.clone();
         let create = self.config.allow_auto_create_topics && self.subscription.is_by_name();
-        self.refreshing.spawn(async move {
+        self.refreshing.spawn(boxed(async move {
             let names: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
             subscription::check_topics(&names, &cluster, create).await
-        });
+        }));
     }
 
     /// Returns the error of a finished metadata request, if a retry would not help.

@@ -7,6 +7,7 @@ use protocol::messages::{InitProducerIdRequest, InitProducerIdResponse};
 use protocol::{ApiRequest, ErrorCode, Str};
 use tokio::sync::Mutex;
 
+use crate::boxed::BoxFuture;
 use crate::{Cluster, Connection, CoordinatorKind, Error, retry};
 
 /// Stop at version 5, because version 6 is for two-phase commit (KIP-939), which is not finished in Kafka.
@@ -58,19 +59,21 @@ impl Coordinator {
 
     /// Bumps the producer epoch of the transactional id, which ends any open transaction. If the `current` producer id
     /// and epoch are given, the coordinator rejects the request when a newer producer has already taken over.
-    pub async fn init_producer_id(
+    pub fn init_producer_id(
         &self,
         transaction_timeout: Duration,
         current: Option<(i64, i16)>,
-    ) -> Result<(InitProducerIdResponse, Connection), Error> {
-        let (producer_id, producer_epoch) = current.unwrap_or((-1, -1));
-        let request = InitProducerIdRequest {
-            transactional_id: Some(self.key.clone()),
-            transaction_timeout_ms: i32::try_from(transaction_timeout.as_millis()).unwrap_or(i32::MAX),
-            producer_id,
-            producer_epoch,
-            ..Default::default()
-        };
-        self.call(&request, INIT_PRODUCER_ID_VERSION_MAX, |response| response.error_code).await
+    ) -> BoxFuture<'_, Result<(InitProducerIdResponse, Connection), Error>> {
+        Box::pin(async move {
+            let (producer_id, producer_epoch) = current.unwrap_or((-1, -1));
+            let request = InitProducerIdRequest {
+                transactional_id: Some(self.key.clone()),
+                transaction_timeout_ms: i32::try_from(transaction_timeout.as_millis()).unwrap_or(i32::MAX),
+                producer_id,
+                producer_epoch,
+                ..Default::default()
+            };
+            self.call(&request, INIT_PRODUCER_ID_VERSION_MAX, |response| response.error_code).await
+        })
     }
 }

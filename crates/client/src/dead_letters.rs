@@ -16,6 +16,7 @@ pub use letter::{DeadLetter, LetterId};
 pub use originals::Original;
 pub use resend::Resent;
 
+use crate::boxed::BoxFuture;
 use crate::{Admin, Cluster, ConfigResource, Error, IsolationLevel};
 use scanner::Scanner;
 
@@ -189,33 +190,38 @@ impl LetterFilter {
 }
 
 /// The letters at these sorted offsets, with their whole copies.
-async fn letters_at(
-    scanner: &mut Scanner,
-    partition: &TopicPartition,
-    offsets: &[i64],
+fn letters_at<'a>(
+    scanner: &'a mut Scanner,
+    partition: &'a TopicPartition,
+    offsets: &'a [i64],
     end: i64,
-    marks: &BTreeMap<i64, i64>,
-) -> Result<Vec<DeadLetter>, Error> {
-    let mut letters = Vec::new();
-    let mut each =
-        |record| letters.extend(DeadLetter::parse(record, marks).map(|letter| letter.detached(usize::MAX)));
-    scanner.read_offsets(partition, offsets, end, &mut each).await?;
-    Ok(letters)
+    marks: &'a BTreeMap<i64, i64>,
+) -> BoxFuture<'a, Result<Vec<DeadLetter>, Error>> {
+    Box::pin(async move {
+        let mut letters = Vec::new();
+        let mut each = |record| {
+            letters.extend(DeadLetter::parse(record, marks).map(|letter| letter.detached(usize::MAX)))
+        };
+        scanner.read_offsets(partition, offsets, end, &mut each).await?;
+        Ok(letters)
+    })
 }
 
 /// The offsets of resent letters, each with the time of its mark.
-async fn marks(
-    scanner: &mut Scanner,
-    partition: &TopicPartition,
+fn marks<'a>(
+    scanner: &'a mut Scanner,
+    partition: &'a TopicPartition,
     from: i64,
     end: i64,
-) -> Result<BTreeMap<i64, i64>, Error> {
-    let mut marks = BTreeMap::new();
-    let mut each = |record: crate::ConsumerRecord| {
-        marks.extend(letter::marked_offset(&record).map(|offset| (offset, record.timestamp)))
-    };
-    scanner.read_range(partition, from, end, &mut each).await?;
-    Ok(marks)
+) -> BoxFuture<'a, Result<BTreeMap<i64, i64>, Error>> {
+    Box::pin(async move {
+        let mut marks = BTreeMap::new();
+        let mut each = |record: crate::ConsumerRecord| {
+            marks.extend(letter::marked_offset(&record).map(|offset| (offset, record.timestamp)))
+        };
+        scanner.read_range(partition, from, end, &mut each).await?;
+        Ok(marks)
+    })
 }
 
 fn naming(error: Error, topic: &str) -> Error {

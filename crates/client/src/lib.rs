@@ -9,6 +9,7 @@
 mod absent;
 mod acl;
 mod admin;
+mod boxed;
 mod cluster;
 mod config;
 mod connection;
@@ -40,6 +41,8 @@ pub use admin::{
     Admin, ConfigChange, ConfigEntry, ConfigResource, ConfigSource, GroupDescription, GroupFilter,
     GroupListing, MemberDescription, PartitionLag, ShareOffset,
 };
+#[doc(hidden)]
+pub use boxed::boxed;
 pub use cluster::{Cluster, CoordinatorKind};
 pub use config::{ClientConfig, ClusterOptions};
 pub use connection::Connection;

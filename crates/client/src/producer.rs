@@ -40,6 +40,7 @@ pub use transactional::{
 };
 pub use whole_batch::{BatchCompletion, BatchOutcome, ProducerBatch};
 
+use crate::boxed::BoxFuture;
 use crate::metrics::Meter;
 use crate::random::Random;
 use crate::{
@@ -307,64 +308,74 @@ impl Inner {
         }
     }
 
-    async fn find_topic(&self, name: &str, deadline: Instant) -> Result<Arc<TopicMetadata>, Error> {
-        // Kafka's text alone suggests a missing topic, also if no broker answers.
-        let mut cause = String::new();
-        let search = async {
-            for tries in 0.. {
-                let error = match self.cluster.refresh_or_create(&[name]).await {
-                    Ok(answer) => {
-                        cause.clear();
-                        let topic = answer.topics.iter().find(|topic| topic.name.as_deref() == Some(name));
-                        let code = topic.map_or(ErrorCode::UnknownTopicOrPartition.code(), |t| t.error_code);
-                        Error::check(code, None).err().map(|error| error.naming_topic(name))
+    fn find_topic<'a>(
+        &'a self,
+        name: &'a str,
+        deadline: Instant,
+    ) -> BoxFuture<'a, Result<Arc<TopicMetadata>, Error>> {
+        Box::pin(async move {
+            // Kafka's text alone suggests a missing topic, also if no broker answers.
+            let mut cause = String::new();
+            let search = async {
+                for tries in 0.. {
+                    let error = match self.cluster.refresh_or_create(&[name]).await {
+                        Ok(answer) => {
+                            cause.clear();
+                            let topic =
+                                answer.topics.iter().find(|topic| topic.name.as_deref() == Some(name));
+                            let code =
+                                topic.map_or(ErrorCode::UnknownTopicOrPartition.code(), |t| t.error_code);
+                            Error::check(code, None).err().map(|error| error.naming_topic(name))
+                        }
+                        Err(error) => {
+                            cause = format!(" The last error: {error}");
+                            Some(error)
+                        }
+                    };
+                    match (error, self.cluster.known_topic(name)) {
+                        (Some(error), _) if !error.is_retriable() => return Err(error),
+                        (None, Some(topic)) => return Ok(topic),
+                        _ => sleep(self.cluster.config().backoff(tries)).await,
                     }
-                    Err(error) => {
-                        cause = format!(" The last error: {error}");
-                        Some(error)
-                    }
-                };
-                match (error, self.cluster.known_topic(name)) {
-                    (Some(error), _) if !error.is_retriable() => return Err(error),
-                    (None, Some(topic)) => return Ok(topic),
-                    _ => sleep(self.cluster.config().backoff(tries)).await,
                 }
-            }
-            unreachable!("the loop ends by returning")
-        };
-        let outcome = timeout_at(deadline, search).await;
-        outcome.unwrap_or_else(|_| {
-            let ms = self.config.max_block.as_millis();
-            Err(Error::TimedOut(format!("Topic {name} not present in metadata after {ms} ms.{cause}")))
+                unreachable!("the loop ends by returning")
+            };
+            let outcome = timeout_at(deadline, search).await;
+            outcome.unwrap_or_else(|_| {
+                let ms = self.config.max_block.as_millis();
+                Err(Error::TimedOut(format!("Topic {name} not present in metadata after {ms} ms.{cause}")))
+            })
         })
     }
 
-    async fn find_partition(
-        &self,
-        name: &str,
+    fn find_partition<'a>(
+        &'a self,
+        name: &'a str,
         partition: i32,
         deadline: Instant,
-    ) -> Result<Arc<TopicMetadata>, Error> {
-        if partition < 0 {
-            let text = format!("Invalid partition: {partition}. Partition numbers begin at 0.");
-            return Err(Error::Unwritable(text));
-        }
-        let mut tries = 0;
-        loop {
-            let topic = self.find_topic(name, deadline).await?;
-            if topic.partition(partition).is_some() {
-                return Ok(topic);
+    ) -> BoxFuture<'a, Result<Arc<TopicMetadata>, Error>> {
+        Box::pin(async move {
+            if partition < 0 {
+                let text = format!("Invalid partition: {partition}. Partition numbers begin at 0.");
+                return Err(Error::Unwritable(text));
             }
-            if Instant::now() >= deadline {
-                return Err(Error::TimedOut(format!(
-                    "Partition {partition} of topic {name} with partition count {} is not present in metadata after {} ms.",
-                    topic.partitions.len(),
-                    self.config.max_block.as_millis()
-                )));
+            let mut tries = 0;
+            loop {
+                let topic = self.find_topic(name, deadline).await?;
+                if topic.partition(partition).is_some() {
+                    return Ok(topic);
+                }
+                if Instant::now() >= deadline {
+                    return Err(Error::TimedOut(format!(
+                        "Partition {partition} of topic {name} with partition count {} is not present in metadata after {} ms.",
+                        topic.partitions.len(),
+                        self.config.max_block.as_millis()
+                    )));
+                }
+                sleep(self.cluster.config().backoff(tries).min(deadline - Instant::now())).await;
+                tries += 1;
             }
-            sleep(self.cluster.config().backoff(tries).min(deadline - Instant::now())).await;
-            tries += 1;
-        }
+        })
     }
 
     /// Reserves buffer memory. While there is not enough free memory, batches are sent without waiting for `linger.ms`.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use client::boxed;
 use connect_worker::{Event, HealthReport, State};
 use tokio::time::Instant;
 
@@ -32,7 +33,7 @@ pub fn on_event(shared: &Arc<Shared>, event: Event) {
         Event::MayWrite { id, check, answer } => {
             let job = Job::task(&id.connector, id.task);
             let offset = local.runs.get(&job).map(|run| run.offset);
-            tokio::spawn(fencing::answer_task(Arc::clone(shared), job, offset, check, answer));
+            tokio::spawn(boxed(fencing::answer_task(Arc::clone(shared), job, offset, check, answer)));
         }
     });
 }
@@ -109,11 +110,11 @@ impl Local {
         let Some(log) = &self.status_log else { return self.on_status_record(record) };
         let (key, value) = record.encode();
         let written = log.write(key.clone().into(), value.map(Into::into));
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             if let Err(error) = written.await {
                 tracing::warn!("Cannot write {key} to the status topic: {error}");
             }
-        });
+        }));
     }
 
     pub fn on_status_record(&mut self, record: StatusRecord) {

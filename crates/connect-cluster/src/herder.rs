@@ -6,7 +6,7 @@ mod signatures;
 
 use std::sync::{Arc, OnceLock};
 
-use client::Properties;
+use client::{Properties, boxed};
 use connect_worker::{ConnectorOffset, Events, Worker};
 
 use crate::local::{Local, Phase};
@@ -44,7 +44,7 @@ impl Herder {
     }
 
     fn start(shared: Arc<Shared>, events: Events) -> Herder {
-        tokio::spawn(lifecycle::run(Arc::clone(&shared), events));
+        tokio::spawn(boxed(lifecycle::run(Arc::clone(&shared), events)));
         Herder { shared }
     }
 

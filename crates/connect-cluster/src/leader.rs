@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{ClientKind, ProducerRecord, TransactionalConfig, TransactionalProducer};
+use client::{ClientKind, ProducerRecord, TransactionalConfig, TransactionalProducer, boxed};
 use connect_worker::{ExactlyOnce, TopicLog};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::OwnedMutexGuard;
@@ -79,7 +79,7 @@ impl Leader {
             }
             shared.read_to_end(CONFIG_TOPIC_TIME_LIMIT).await
         };
-        tokio::spawn(write).await.map_err(Error::internal)?
+        tokio::spawn(boxed(write)).await.map_err(Error::internal)?
     }
 }
 

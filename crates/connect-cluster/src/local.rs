@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
+use client::boxed;
 use connect_worker::{HealthReport, State, TargetState, TaskId, TopicLog, Worker};
 use tokio::time::Instant;
 
@@ -222,22 +223,22 @@ impl Local {
 
     fn stop(&mut self, job: Job) {
         let stopped = match task_id(&job) {
-            Some(id) => tokio::spawn(self.worker.stop_task(&id)),
-            None => tokio::spawn(self.worker.stop_connector(&job.connector)),
+            Some(id) => tokio::spawn(boxed(self.worker.stop_task(&id))),
+            None => tokio::spawn(boxed(self.worker.stop_connector(&job.connector))),
         };
         if let Some(version) = self.runs.remove(&job).and_then(|run| run.config_version) {
             self.stopped_versions.insert(job.clone(), version);
         }
         self.stopping.push(job.clone());
         let shared = self.shared.clone();
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             let _ = stopped.await;
             let Some(shared) = shared.upgrade() else { return };
             shared.update(|local| {
                 let at = local.stopping.iter().position(|stopping| *stopping == job);
                 at.map(|at| local.stopping.swap_remove(at))
             });
-        });
+        }));
     }
 
     fn on_restart_request(&mut self, name: &str, restart: Restart) {

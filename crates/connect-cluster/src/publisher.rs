@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::Properties;
+use client::{Properties, boxed};
 use connect_worker::TargetState;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
@@ -34,7 +34,7 @@ struct Signals {
 impl Publisher {
     pub fn start(shared: Arc<Shared>, name: String) -> Publisher {
         let signals = Arc::<Signals>::default();
-        Publisher { task: tokio::spawn(run(shared, name, Arc::clone(&signals))), signals }
+        Publisher { task: tokio::spawn(boxed(run(shared, name, Arc::clone(&signals)))), signals }
     }
 
     pub fn compare_again(&self) {

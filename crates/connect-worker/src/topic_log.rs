@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use client::{
     Admin, Bytes, ClientKind, Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, ErrorCode, IsolationLevel,
-    LATEST, PartitionReader, Producer, ProducerRecord, Properties, TopicPartition, list_offsets,
+    LATEST, PartitionReader, Producer, ProducerRecord, Properties, TopicPartition, boxed, list_offsets,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep};
@@ -105,9 +105,9 @@ impl TopicLog {
         let (lookups, wanted) = mpsc::unbounded_channel();
         let reader = PartitionReader::new(&cluster, config);
         let follower = Follower { cluster: cluster.clone(), topic: name.clone(), reader, on_record };
-        tokio::spawn(follower.run(counts, report));
-        tokio::spawn(look_up_ends(cluster, name.clone(), wanted, count));
-        tokio::spawn(write(producer, queued));
+        tokio::spawn(boxed(follower.run(counts, report)));
+        tokio::spawn(boxed(look_up_ends(cluster, name.clone(), wanted, count)));
+        tokio::spawn(boxed(write(producer, queued)));
         let log = TopicLog { topic: name, writes, lookups, progress };
         log.read_to_end().await?;
         Ok(log)
@@ -199,17 +199,17 @@ async fn write(producer: Producer, mut queued: mpsc::UnboundedReceiver<Write>) {
     while let Some(write) = queued.recv().await {
         match write {
             Write::Record(record, answer) => match producer.send(record).await {
-                Ok(delivery) => drop(tokio::spawn(async {
+                Ok(delivery) => drop(tokio::spawn(boxed(async {
                     let _ = answer.send(delivery.wait().await.map(drop).map_err(Error::from));
-                })),
+                }))),
                 Err(error) => drop(answer.send(Err(error.into()))),
             },
             Write::Flush(answer) => {
                 let producer = producer.clone();
-                tokio::spawn(async move {
+                tokio::spawn(boxed(async move {
                     producer.flush().await;
                     let _ = answer.send(());
-                });
+                }));
             }
         }
     }

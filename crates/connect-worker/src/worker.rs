@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use client::Properties;
+use client::{Properties, boxed};
 use connect_api::{Plugin, Plugins};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
@@ -215,13 +215,13 @@ impl Worker {
         }
         let (instance, running, shared) =
             (Arc::clone(instance), Arc::clone(&self.running), Arc::clone(&self.shared));
-        self.shared.background.runtime.spawn(async move {
+        self.shared.background.runtime.spawn(boxed(async move {
             supervisor::release(&instance, shared.settings.graceful_timeout).await;
             let mut running = lock(&running.0);
             if running.get(&instance.subject).is_some_and(|entry| Arc::ptr_eq(&entry.instance, &instance)) {
                 running.remove(&instance.subject);
             }
-        });
+        }));
     }
 
     /// The connectors on this worker, also the failed ones.

@@ -4,6 +4,7 @@ use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 use std::task::Wake;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use client::boxed;
 use tokio::sync::{Notify, oneshot};
 use tokio::task::AbortHandle;
 
@@ -60,10 +61,10 @@ pub struct Pending<T> {
 impl<T: Send + 'static> Pending<T> {
     pub fn spawn(signal: &Arc<Signal>, work: impl Future<Output = T> + Send + 'static) -> Pending<T> {
         let ((sender, result), signal) = (oneshot::channel(), Arc::clone(signal));
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(boxed(async move {
             let _ = sender.send(work.await);
             signal.raise();
-        });
+        }));
         Pending { result, task: task.abort_handle() }
     }
 

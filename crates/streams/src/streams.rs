@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
+use client::boxed;
 use futures_util::{Stream, StreamExt, stream};
 use streams_state::State;
 use streams_topology::{Queries, Query, Topology};
@@ -115,14 +116,14 @@ impl Streams {
             Poll::Pending => terminate.poll_recv(cx),
             ready => ready,
         });
-        self.shared.background.spawn(async move {
+        self.shared.background.spawn(boxed(async move {
             signals.next().await;
             shared.stop();
             next_signal_after(SIGNAL_COPY_TIME, signals).await;
             shared.give_up(RunError::Lifecycle(
                 "The instance was interrupted before its last commit.".to_owned(),
             ));
-        });
+        }));
         Ok(())
     }
 

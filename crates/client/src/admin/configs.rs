@@ -7,6 +7,7 @@ use protocol::messages::IncrementalAlterConfigsRequest;
 use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
 use types::NodeId;
 
+use crate::boxed::BoxFuture;
 use crate::{Admin, Error};
 
 /// Something that has configs.
@@ -215,31 +216,34 @@ impl Admin {
         self.send_changes(resource, changes, true).await
     }
 
-    async fn send_changes(
-        &self,
-        resource: &ConfigResource,
-        changes: &[ConfigChange],
+    fn send_changes<'a>(
+        &'a self,
+        resource: &'a ConfigResource,
+        changes: &'a [ConfigChange],
         validate_only: bool,
-    ) -> Result<(), Error> {
-        let config = |change: &ConfigChange| AlterableConfig {
-            name: Str::from(&change.key),
-            config_operation: change.operation as i8,
-            value: change.value.as_ref().map(Str::from),
-        };
-        let (resource_type, name) = resource.type_and_name();
-        let configs = changes.iter().map(config).collect();
-        let resources =
-            vec![AlterConfigsResource { resource_type, resource_name: Str::from(&name), configs }];
-        let request = IncrementalAlterConfigsRequest { resources, validate_only };
-        let response = match resource {
-            // Only that broker has its loggers, and can check values such as the paths of key stores.
-            ConfigResource::Broker(id) | ConfigResource::BrokerLoggers(id) => {
-                self.call_node(id.0, &request).await?
-            }
-            _ => self.call(&request).await?,
-        };
-        let result = response.responses.first();
-        let result = result.ok_or_else(|| Error::Malformed("the response lacks the resource".to_owned()))?;
-        Error::check(result.error_code, result.error_message.as_ref())
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let config = |change: &ConfigChange| AlterableConfig {
+                name: Str::from(&change.key),
+                config_operation: change.operation as i8,
+                value: change.value.as_ref().map(Str::from),
+            };
+            let (resource_type, name) = resource.type_and_name();
+            let configs = changes.iter().map(config).collect();
+            let resources =
+                vec![AlterConfigsResource { resource_type, resource_name: Str::from(&name), configs }];
+            let request = IncrementalAlterConfigsRequest { resources, validate_only };
+            let response = match resource {
+                // Only that broker has its loggers, and can check values such as the paths of key stores.
+                ConfigResource::Broker(id) | ConfigResource::BrokerLoggers(id) => {
+                    self.call_node(id.0, &request).await?
+                }
+                _ => self.call(&request).await?,
+            };
+            let result = response.responses.first();
+            let result =
+                result.ok_or_else(|| Error::Malformed("the response lacks the resource".to_owned()))?;
+            Error::check(result.error_code, result.error_message.as_ref())
+        })
     }
 }

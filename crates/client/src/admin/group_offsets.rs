@@ -9,6 +9,7 @@ use protocol::messages::{OffsetCommitRequest, OffsetDeleteRequest, OffsetFetchRe
 use protocol::{ApiKey, ErrorCode, Str};
 use types::TopicPartition;
 
+use crate::boxed::BoxFuture;
 use crate::{Admin, Committed, Connection, Error, LATEST};
 
 /// The last version of OffsetCommit and OffsetFetch that identifies topics by name. Later versions use ids.
@@ -134,44 +135,49 @@ impl Admin {
     }
 }
 
-async fn fetch(coordinator: Connection, group: &str) -> Result<BTreeMap<TopicPartition, Committed>, Error> {
-    let version = coordinator.version(ApiKey::OffsetFetch)?.min(VERSION_BY_NAME_MAX);
-    let group_id = Str::from(group);
-    let request = if version >= 8 {
-        let group = OffsetFetchRequestGroup { group_id, topics: None, ..Default::default() };
-        OffsetFetchRequest { groups: vec![group], ..Default::default() }
-    } else {
-        OffsetFetchRequest { group_id, topics: None, ..Default::default() }
-    };
-    let response = coordinator.call_version(&request, version).await?;
-    let mut found = BTreeMap::new();
-    let mut add = |topic: &Str, partition, offset, epoch: i32, metadata: Option<&Str>| {
-        if offset >= 0 {
-            let leader_epoch = (epoch >= 0).then_some(epoch);
-            let metadata = metadata.map(Str::to_string).unwrap_or_default();
-            let partition = TopicPartition { topic: topic.as_str().into(), partition };
-            found.insert(partition, Committed { offset, leader_epoch, metadata });
-        }
-    };
-    Error::check(response.error_code, None)?;
-    for topic in &response.topics {
-        for row in &topic.partitions {
-            Error::check(row.error_code, None)?;
-            let epoch = row.committed_leader_epoch;
-            add(&topic.name, row.partition_index, row.committed_offset, epoch, row.metadata.as_ref());
-        }
-    }
-    for group in &response.groups {
-        Error::check(group.error_code, None)?;
-        for topic in &group.topics {
+fn fetch(
+    coordinator: Connection,
+    group: &str,
+) -> BoxFuture<'_, Result<BTreeMap<TopicPartition, Committed>, Error>> {
+    Box::pin(async move {
+        let version = coordinator.version(ApiKey::OffsetFetch)?.min(VERSION_BY_NAME_MAX);
+        let group_id = Str::from(group);
+        let request = if version >= 8 {
+            let group = OffsetFetchRequestGroup { group_id, topics: None, ..Default::default() };
+            OffsetFetchRequest { groups: vec![group], ..Default::default() }
+        } else {
+            OffsetFetchRequest { group_id, topics: None, ..Default::default() }
+        };
+        let response = coordinator.call_version(&request, version).await?;
+        let mut found = BTreeMap::new();
+        let mut add = |topic: &Str, partition, offset, epoch: i32, metadata: Option<&Str>| {
+            if offset >= 0 {
+                let leader_epoch = (epoch >= 0).then_some(epoch);
+                let metadata = metadata.map(Str::to_string).unwrap_or_default();
+                let partition = TopicPartition { topic: topic.as_str().into(), partition };
+                found.insert(partition, Committed { offset, leader_epoch, metadata });
+            }
+        };
+        Error::check(response.error_code, None)?;
+        for topic in &response.topics {
             for row in &topic.partitions {
                 Error::check(row.error_code, None)?;
                 let epoch = row.committed_leader_epoch;
                 add(&topic.name, row.partition_index, row.committed_offset, epoch, row.metadata.as_ref());
             }
         }
-    }
-    Ok(found)
+        for group in &response.groups {
+            Error::check(group.error_code, None)?;
+            for topic in &group.topics {
+                for row in &topic.partitions {
+                    Error::check(row.error_code, None)?;
+                    let epoch = row.committed_leader_epoch;
+                    add(&topic.name, row.partition_index, row.committed_offset, epoch, row.metadata.as_ref());
+                }
+            }
+        }
+        Ok(found)
+    })
 }
 
 fn commit_request(

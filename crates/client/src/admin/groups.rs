@@ -11,6 +11,7 @@ use protocol::messages::{
 use protocol::{ApiKey, ApiRequest, ErrorCode, Str};
 use types::{NodeId, TopicPartition};
 
+use crate::boxed::BoxFuture;
 use crate::consumer::assignor;
 use crate::{Admin, Connection, CoordinatorKind, Error, GroupProtocol, retry};
 
@@ -198,66 +199,74 @@ impl Admin {
     }
 }
 
-async fn groups_of(broker: &Connection, filter: &GroupFilter) -> Result<Vec<GroupListing>, Error> {
-    let version = broker.version(ApiKey::ListGroups)?;
-    let mut request = ListGroupsRequest::default();
-    if version >= 4 {
-        request.states_filter = filter.states.iter().map(Str::from).collect();
-    }
-    if version >= 5 {
-        request.types_filter = filter.types.iter().map(Str::from).collect();
-    }
-    let response = broker.call_version(&request, version).await?;
-    Error::check(response.error_code, None)?;
-    // Kafka drops a type that it does not know from the filter, and may then list all groups.
-    let fits = |wanted: &[String], word: &str| {
-        word.is_empty() || wanted.is_empty() || wanted.iter().any(|one| one.eq_ignore_ascii_case(word))
-    };
-    let groups = response
-        .groups
-        .iter()
-        .filter(|group| fits(&filter.states, &group.group_state) && fits(&filter.types, &group.group_type));
-    let listings = groups.map(|group| GroupListing {
-        group_id: group.group_id.to_string(),
-        group_type: group.group_type.to_string(),
-        protocol_type: group.protocol_type.to_string(),
-        group_state: group.group_state.to_string(),
-    });
-    Ok(listings.collect())
+fn groups_of<'a>(
+    broker: &'a Connection,
+    filter: &'a GroupFilter,
+) -> BoxFuture<'a, Result<Vec<GroupListing>, Error>> {
+    Box::pin(async move {
+        let version = broker.version(ApiKey::ListGroups)?;
+        let mut request = ListGroupsRequest::default();
+        if version >= 4 {
+            request.states_filter = filter.states.iter().map(Str::from).collect();
+        }
+        if version >= 5 {
+            request.types_filter = filter.types.iter().map(Str::from).collect();
+        }
+        let response = broker.call_version(&request, version).await?;
+        Error::check(response.error_code, None)?;
+        // Kafka drops a type that it does not know from the filter, and may then list all groups.
+        let fits = |wanted: &[String], word: &str| {
+            word.is_empty() || wanted.is_empty() || wanted.iter().any(|one| one.eq_ignore_ascii_case(word))
+        };
+        let groups = response.groups.iter().filter(|group| {
+            fits(&filter.states, &group.group_state) && fits(&filter.types, &group.group_type)
+        });
+        let listings = groups.map(|group| GroupListing {
+            group_id: group.group_id.to_string(),
+            group_type: group.group_type.to_string(),
+            protocol_type: group.protocol_type.to_string(),
+            group_state: group.group_state.to_string(),
+        });
+        Ok(listings.collect())
+    })
 }
 
 /// Each protocol has a request of its own, which does not find the groups of the other.
-async fn describe(coordinator: Connection, group: &str) -> Result<GroupDescription, Error> {
-    let address = coordinator.address().to_owned();
-    if coordinator.version(ApiKey::ConsumerGroupDescribe).is_ok() {
-        let request = ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
-        let found = coordinator.call(&request).await?.groups.pop().ok_or_else(no_result)?;
-        if !matches!(found.error_code.into(), ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion) {
-            Error::check(found.error_code, found.error_message.as_ref())?;
-            return Ok(GroupDescription {
-                protocol: GroupProtocol::Consumer,
-                state: found.group_state.to_string(),
-                assignor: found.assignor_name.to_string(),
-                epoch: Some(found.group_epoch),
-                target_epoch: Some(found.assignment_epoch),
-                members: found.members.iter().map(consumer_member).collect(),
-                coordinator: None,
-                coordinator_address: address,
-            });
+fn describe(coordinator: Connection, group: &str) -> BoxFuture<'_, Result<GroupDescription, Error>> {
+    Box::pin(async move {
+        let address = coordinator.address().to_owned();
+        if coordinator.version(ApiKey::ConsumerGroupDescribe).is_ok() {
+            let request =
+                ConsumerGroupDescribeRequest { group_ids: vec![group.into()], ..Default::default() };
+            let found = coordinator.call(&request).await?.groups.pop().ok_or_else(no_result)?;
+            if !matches!(found.error_code.into(), ErrorCode::GroupIdNotFound | ErrorCode::UnsupportedVersion)
+            {
+                Error::check(found.error_code, found.error_message.as_ref())?;
+                return Ok(GroupDescription {
+                    protocol: GroupProtocol::Consumer,
+                    state: found.group_state.to_string(),
+                    assignor: found.assignor_name.to_string(),
+                    epoch: Some(found.group_epoch),
+                    target_epoch: Some(found.assignment_epoch),
+                    members: found.members.iter().map(consumer_member).collect(),
+                    coordinator: None,
+                    coordinator_address: address,
+                });
+            }
         }
-    }
-    let request = DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() };
-    let found = coordinator.call(&request).await?.groups.pop().ok_or_else(no_result)?;
-    Error::check(found.error_code, found.error_message.as_ref())?;
-    Ok(GroupDescription {
-        protocol: GroupProtocol::Classic,
-        state: found.group_state.to_string(),
-        assignor: found.protocol_data.to_string(),
-        epoch: None,
-        target_epoch: None,
-        members: found.members.iter().map(classic_member).collect(),
-        coordinator: None,
-        coordinator_address: address,
+        let request = DescribeGroupsRequest { groups: vec![group.into()], ..Default::default() };
+        let found = coordinator.call(&request).await?.groups.pop().ok_or_else(no_result)?;
+        Error::check(found.error_code, found.error_message.as_ref())?;
+        Ok(GroupDescription {
+            protocol: GroupProtocol::Classic,
+            state: found.group_state.to_string(),
+            assignor: found.protocol_data.to_string(),
+            epoch: None,
+            target_epoch: None,
+            members: found.members.iter().map(classic_member).collect(),
+            coordinator: None,
+            coordinator_address: address,
+        })
     })
 }
 

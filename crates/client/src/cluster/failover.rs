@@ -2,7 +2,7 @@
 //! response is a second late, it asks other brokers, and gives the request up if the leader or the coordinator has moved.
 
 use std::collections::BTreeSet;
-use std::pin::{Pin, pin};
+use std::pin::pin;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -10,6 +10,7 @@ use types::{NodeId, TopicPartition};
 
 use super::pool::Purpose;
 use super::{Cluster, CoordinatorKind};
+use crate::boxed::BoxFuture;
 use crate::connection::LATE_AFTER;
 use crate::random::SHARED;
 use crate::{Connection, Error};
@@ -39,7 +40,7 @@ pub struct CoordinatorRole {
 impl CoordinatorRole {
     /// Resolves when the coordinator is no longer at this address. Call it once a response is late. The box breaks the
     /// cycle of futures, because the lookup is a request too.
-    pub fn moved<'a>(&'a self, address: &'a str) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+    pub fn moved<'a>(&'a self, address: &'a str) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             if self.cluster.state().metadata.brokers.is_empty() {
                 let _ = self.cluster.refresh(Some(&[])).await;
@@ -118,7 +119,7 @@ impl Cluster {
     ) -> Result<T, Error> {
         let moved = async {
             sleep(held + LATE_AFTER).await;
-            Box::pin(self.role_lost(node, &replicas)).await;
+            self.role_lost(node, &replicas).await;
         };
         tokio::select! {
             biased;
@@ -128,31 +129,38 @@ impl Cluster {
     }
 
     /// Resolves when `node` has lost its role for one of the partitions. Call it once a response is late.
-    pub(crate) async fn role_lost(&self, node: NodeId, partitions: &[(TopicPartition, Role)]) {
-        let topics: BTreeSet<&str> = partitions.iter().map(|(partition, _)| &*partition.topic).collect();
-        let topics: Vec<&str> = topics.into_iter().collect();
-        let has_moved = |(partition, role): &(TopicPartition, Role)| {
-            let topic = self.known_topic(&partition.topic);
-            let Some(found) = topic.as_ref().and_then(|topic| topic.partition(partition.partition)) else {
-                return false;
+    pub(crate) fn role_lost<'a>(
+        &'a self,
+        node: NodeId,
+        partitions: &'a [(TopicPartition, Role)],
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            let topics: BTreeSet<&str> = partitions.iter().map(|(partition, _)| &*partition.topic).collect();
+            let topics: Vec<&str> = topics.into_iter().collect();
+            let has_moved = |(partition, role): &(TopicPartition, Role)| {
+                let topic = self.known_topic(&partition.topic);
+                let Some(found) = topic.as_ref().and_then(|topic| topic.partition(partition.partition))
+                else {
+                    return false;
+                };
+                let has_other_leader = found.leader.is_some_and(|id| id != node);
+                has_other_leader && (*role == Role::Leader || !found.in_sync_replicas.contains(&node))
             };
-            let has_other_leader = found.leader.is_some_and(|id| id != node);
-            has_other_leader && (*role == Role::Leader || !found.in_sync_replicas.contains(&node))
-        };
-        if self.state().metadata.brokers.len() == 1 && self.state().metadata.brokers.contains_key(&node) {
-            return std::future::pending().await;
-        }
-        for tries in 0.. {
-            // A throttled broker is late on purpose.
-            if let Some(connection) = self.open_node(node) {
-                connection.wait_while_throttled().await;
+            if self.state().metadata.brokers.len() == 1 && self.state().metadata.brokers.contains_key(&node) {
+                return std::future::pending().await;
             }
-            let _ = self.refresh(Some(&topics)).await;
-            if partitions.iter().any(has_moved) {
-                return;
+            for tries in 0.. {
+                // A throttled broker is late on purpose.
+                if let Some(connection) = self.open_node(node) {
+                    connection.wait_while_throttled().await;
+                }
+                let _ = self.refresh(Some(&topics)).await;
+                if partitions.iter().any(has_moved) {
+                    return;
+                }
+                sleep(lookup_backoff(tries)).await;
             }
-            sleep(lookup_backoff(tries)).await;
-        }
+        })
     }
 
     /// Closes the connection to a broker that is late and has lost a leadership, which fails all its requests.

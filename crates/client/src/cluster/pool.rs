@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::boxed::SyncFuture;
 use crate::keys::SecurityProtocol;
 use crate::{ClusterOptions, Connection, Error};
 
@@ -74,35 +75,46 @@ impl Pool {
         purpose: Purpose,
         options: &ClusterOptions,
     ) -> Result<Connection, Error> {
-        if let Some(open) = self.get(address, purpose) {
-            return Ok(open);
+        match self.get(address, purpose) {
+            Some(open) => Ok(open),
+            None => self.open(address, purpose, options).await,
         }
-        let opening =
-            Arc::clone(&self.slots()[purpose as usize].entry(address.to_owned()).or_default().opening);
-        let mut last_failure = opening.lock().await;
-        if let Some(open) = self.get(address, purpose) {
-            return Ok(open);
-        }
-        if let Some(failure) = last_failure.as_ref().filter(|tried| tried.at.elapsed() < tried.backoff) {
-            return Err(failure.error.clone());
-        }
-        match Connection::open_with(address, &options.config, &options.security).await {
-            Ok(connection) => {
-                *last_failure = None;
-                let mut slots = self.slots();
-                slots[purpose as usize].entry(address.to_owned()).or_default().connection =
-                    Some(connection.clone());
-                Ok(connection)
+    }
+
+    fn open<'a>(
+        &'a self,
+        address: &'a str,
+        purpose: Purpose,
+        options: &'a ClusterOptions,
+    ) -> SyncFuture<'a, Result<Connection, Error>> {
+        Box::pin(async move {
+            let opening =
+                Arc::clone(&self.slots()[purpose as usize].entry(address.to_owned()).or_default().opening);
+            let mut last_failure = opening.lock().await;
+            if let Some(open) = self.get(address, purpose) {
+                return Ok(open);
             }
-            Err(error) => {
-                let backoff = last_failure.as_ref().map_or(RECONNECT_BACKOFF, |tried| {
-                    backoff::exponential(tried.backoff, RECONNECT_BACKOFF_MAX, 1)
-                });
-                *last_failure = Some(Failure { at: Instant::now(), backoff, error: error.clone() });
-                warn_unreachable(address, &error, options);
-                Err(error)
+            if let Some(failure) = last_failure.as_ref().filter(|tried| tried.at.elapsed() < tried.backoff) {
+                return Err(failure.error.clone());
             }
-        }
+            match Connection::open_with(address, &options.config, &options.security).await {
+                Ok(connection) => {
+                    *last_failure = None;
+                    let mut slots = self.slots();
+                    slots[purpose as usize].entry(address.to_owned()).or_default().connection =
+                        Some(connection.clone());
+                    Ok(connection)
+                }
+                Err(error) => {
+                    let backoff = last_failure.as_ref().map_or(RECONNECT_BACKOFF, |tried| {
+                        backoff::exponential(tried.backoff, RECONNECT_BACKOFF_MAX, 1)
+                    });
+                    *last_failure = Some(Failure { at: Instant::now(), backoff, error: error.clone() });
+                    warn_unreachable(address, &error, options);
+                    Err(error)
+                }
+            }
+        })
     }
 }
 

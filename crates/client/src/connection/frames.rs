@@ -3,7 +3,9 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
-use protocol::{ApiRequest, Chunk, EncodeError, Message, Reader, RequestHeader, ResponseHeader, Str, Writer};
+use protocol::{
+    ApiKey, ApiRequest, Chunk, EncodeError, Message, Reader, RequestHeader, ResponseHeader, Str, Writer,
+};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use crate::Error;
@@ -14,13 +16,29 @@ pub enum ReadError {
     Size([u8; 4]),
 }
 
+/// A request of any API, so that the code that sends it is compiled once.
+pub trait AnyRequest {
+    fn key(&self) -> ApiKey;
+    fn write_body(&self, writer: &mut Writer, version: i16) -> Result<(), EncodeError>;
+}
+
+impl<R: ApiRequest> AnyRequest for R {
+    fn key(&self) -> ApiKey {
+        R::KEY
+    }
+
+    fn write_body(&self, writer: &mut Writer, version: i16) -> Result<(), EncodeError> {
+        self.encode(writer, version)
+    }
+}
+
 /// The request with its header, without the size in front.
-pub fn encode<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Bytes, Error> {
+pub fn encode(client_id: &Str, request: &dyn AnyRequest, version: i16) -> Result<Bytes, Error> {
     Ok(write(client_id, request, version)?.into_bytes()?)
 }
 
 /// Like `encode`, but large batches are pieces of their own and are not copied.
-pub fn encode_pieces<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Vec<Bytes>, Error> {
+pub fn encode_pieces(client_id: &Str, request: &dyn AnyRequest, version: i16) -> Result<Vec<Bytes>, Error> {
     let piece = |chunk| match chunk {
         Chunk::Bytes(bytes) => Ok(bytes),
         Chunk::File(_) => Err(EncodeError::FileSlice.into()),
@@ -28,18 +46,18 @@ pub fn encode_pieces<R: ApiRequest>(client_id: &Str, request: &R, version: i16) 
     write(client_id, request, version)?.finish().into_iter().map(piece).collect()
 }
 
-fn write<R: ApiRequest>(client_id: &Str, request: &R, version: i16) -> Result<Writer, Error> {
+fn write(client_id: &Str, request: &dyn AnyRequest, version: i16) -> Result<Writer, Error> {
     let mut writer = Writer::new();
     let header = RequestHeader {
-        api_key: R::KEY.code(),
+        api_key: request.key().code(),
         api_version: version,
         // Responses are matched to requests by their order, so the correlation id is only an aid for reading network
         // traces.
-        correlation_id: i32::from(R::KEY.code()),
+        correlation_id: i32::from(request.key().code()),
         client_id: Some(client_id.clone()),
     };
     header.encode(&mut writer)?;
-    request.encode(&mut writer, version)?;
+    request.write_body(&mut writer, version)?;
     Ok(writer)
 }
 

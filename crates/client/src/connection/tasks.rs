@@ -19,6 +19,7 @@ use super::login::{self, RoundTrip};
 use super::opening::{Endpoint, Socket};
 use super::output::Output;
 use crate::Error;
+use crate::boxed::boxed;
 use crate::throttle::Throttle;
 
 /// After a response arrives, the next response gets at least this long before it times out. A broker responds in order,
@@ -106,7 +107,10 @@ impl Tasks {
         let read = read(reading, Arc::clone(&shared), Arc::clone(&waiting), frame_bytes_max);
         let writer =
             Writer { socket: writing, shared, waiting, output: Output::default(), unanswered: Vec::new() };
-        [tokio::spawn(writer.run(queue, next_login)).abort_handle(), tokio::spawn(read).abort_handle()]
+        [
+            tokio::spawn(boxed(writer.run(queue, next_login))).abort_handle(),
+            tokio::spawn(boxed(read)).abort_handle(),
+        ]
     }
 }
 

@@ -6,6 +6,7 @@ use tokio::time::timeout;
 
 use super::{Consumer, ConsumerOptions, GroupProtocol};
 use crate::Error;
+use crate::boxed::boxed;
 
 impl Consumer {
     /// Commits if auto-commit is on, leaves the group, and stops all work in progress. A failed commit is a warning.
@@ -22,7 +23,7 @@ impl Consumer {
     pub async fn try_close(mut self) -> Result<(), Error> {
         let committed = self.start_last_commit();
         if let Some(leaving) = self.leave("the consumer is being closed") {
-            let _ = tokio::spawn(leaving).await;
+            let _ = tokio::spawn(boxed(leaving)).await;
         }
         match committed {
             Some(outcome) => outcome.await,
@@ -84,7 +85,7 @@ impl Drop for Consumer {
     fn drop(&mut self) {
         let runtime = self.runtime.take();
         if let (Some(runtime), Some(leaving)) = (runtime, self.leave("the consumer was dropped")) {
-            runtime.spawn(leaving);
+            runtime.spawn(boxed(leaving));
         }
     }
 }

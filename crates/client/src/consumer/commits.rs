@@ -11,6 +11,7 @@ use types::TopicPartition;
 
 use super::group::Group;
 use super::{Committed, Consumer, committable, offsets};
+use crate::boxed::boxed;
 use crate::metrics::Meter;
 use crate::{ConsumerMetrics, Error, retry};
 
@@ -101,12 +102,12 @@ impl Consumer {
         let meter = self.fetcher.meter.clone();
         let commit = Commit { group: Arc::clone(group), losses: group.known_losses(), occasion, meter };
         let earlier = self.committing.take();
-        self.committing = Some(tokio::spawn(async move {
+        self.committing = Some(tokio::spawn(boxed(async move {
             if let Some(earlier) = earlier {
                 let _ = earlier.await;
             }
             report(commit.run(&offsets()).await);
-        }));
+        })));
     }
 
     /// Commits these offsets in the background, after the commits before it. A failure goes to `ClientConfig::warn`.

@@ -18,6 +18,7 @@ use super::config::{ConsumerConfig, IsolationLevel};
 use super::fetched::Fetched;
 use super::session::{Session, Wanted};
 use super::validation::{self, Divergence, Unvalidated, Verdict};
+use crate::boxed::boxed;
 use crate::cluster::Role;
 use crate::metrics::Meter;
 use crate::{Cluster, Connection, ConsumerMetrics, Error};
@@ -241,13 +242,13 @@ impl Fetcher {
         node.busy = true;
         let cluster = self.cluster.clone();
         let sender = self.sender.clone();
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(boxed(async move {
             let wanted = &positions;
             let ask = |connection: Connection| async move { validation::validate(&connection, wanted).await };
             let roles = wanted.keys().map(|partition| (partition.clone(), Role::Leader)).collect();
             let outcome = cluster.ask_replica(id, roles, Duration::ZERO, ask).await;
             let _ = sender.send(Reply::Validated(Validated { node: id, positions, outcome }));
-        });
+        }));
         node.request = Some((task.abort_handle(), Duration::ZERO));
     }
 
@@ -318,7 +319,7 @@ impl Fetcher {
         let time_limit = cluster.config().request_timeout.max(config.fetch_max_wait + Duration::from_secs(5));
         let interruptions = node.interruptions;
         let held = config.fetch_max_wait;
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(boxed(async move {
             let request = &request;
             let ask = |connection: Connection| async move {
                 let version = connection.version(ApiKey::Fetch)?;
@@ -335,7 +336,7 @@ impl Fetcher {
                 outcome,
                 latency,
             }));
-        });
+        }));
         node.request = Some((task.abort_handle(), config.fetch_max_wait));
     }
 

@@ -14,6 +14,7 @@ use super::offsets::{self, Committed, EARLIEST, LATEST, Listed};
 use super::validation::Divergence;
 use super::{Consumer, OffsetReset};
 use crate::Error;
+use crate::boxed::boxed;
 
 #[derive(Clone, Debug, Default)]
 pub struct Position {
@@ -136,12 +137,12 @@ impl Consumer {
 
     fn look_up_committed(&mut self, partitions: Vec<TopicPartition>) {
         let (group, wanted) = (self.group.clone(), partitions.clone());
-        let task = self.lookups.spawn(async move {
+        let task = self.lookups.spawn(boxed(async move {
             LookupResult::Committed(match group {
                 Some(group) => offsets::committed(&group, &wanted).await,
                 None => Ok(BTreeMap::new()),
             })
-        });
+        }));
         self.set_running(task.id(), &partitions);
     }
 
@@ -151,7 +152,7 @@ impl Consumer {
         let task = async move {
             LookupResult::Listed(offsets::list_within(&cluster, isolation, &wanted, Duration::ZERO).await)
         };
-        let task = self.lookups.spawn(task);
+        let task = self.lookups.spawn(boxed(task));
         self.set_running(task.id(), &partitions);
     }
 

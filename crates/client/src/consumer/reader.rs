@@ -14,6 +14,7 @@ use super::fetched::Fetched;
 use super::fetcher::{FetchPosition, Fetcher, PartitionError};
 use super::validation::Divergence;
 use super::{CHECK_INTERVAL, ConsumerConfig, subscription};
+use crate::boxed::boxed;
 use crate::{Cluster, ConsumerRecord, Error};
 
 /// How long a broker may hold a fetch that lacks some partitions. Those partitions can only be fetched after it.
@@ -250,9 +251,9 @@ impl PartitionReader {
         }
         self.refreshed = Some(Instant::now());
         let cluster = self.cluster.clone();
-        self.refreshing.spawn(async move {
+        self.refreshing.spawn(boxed(async move {
             let names: Vec<&str> = topics.iter().map(|topic| &**topic).collect();
             subscription::check_topics(&names, &cluster, false).await
-        });
+        }));
     }
 }

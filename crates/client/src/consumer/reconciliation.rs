@@ -13,6 +13,7 @@ use super::ownership::Step;
 use super::subscription::Subscription;
 use super::{Consumer, GroupProtocol, Position, Rebalance, committable};
 use crate::Error;
+use crate::boxed::boxed;
 
 /// A group membership with its background tasks. Dropping this aborts the tasks.
 pub struct RunningMembership {
@@ -24,14 +25,15 @@ pub struct RunningMembership {
 impl RunningMembership {
     fn start(group: &Arc<Group>, subscription: Subscription) -> RunningMembership {
         let shared = Arc::new(Membership::new(Arc::clone(group)));
-        let heartbeats = tokio::spawn(Arc::clone(&shared).run()).abort_handle();
-        let lookups = tokio::spawn(Arc::clone(&shared).follow_topics(subscription)).abort_handle();
+        let heartbeats = tokio::spawn(boxed(Arc::clone(&shared).run())).abort_handle();
+        let lookups = tokio::spawn(boxed(Arc::clone(&shared).follow_topics(subscription))).abort_handle();
         RunningMembership { shared, heartbeats, lookups }
     }
 
     fn subscribe(&mut self, subscription: Subscription) {
         self.lookups.abort();
-        self.lookups = tokio::spawn(Arc::clone(&self.shared).follow_topics(subscription)).abort_handle();
+        self.lookups =
+            tokio::spawn(boxed(Arc::clone(&self.shared).follow_topics(subscription))).abort_handle();
         self.shared.state().ownership.on_subscription();
     }
 }

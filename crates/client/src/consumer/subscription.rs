@@ -14,6 +14,7 @@ use types::TopicPartition;
 use super::commits::finish;
 use super::group::{Counts, Group, Joined};
 use super::{CHECK_INTERVAL, Consumer, ConsumerConfig, GroupProtocol, Position, Rebalance, committable};
+use crate::boxed::{BoxFuture, boxed};
 use crate::{Cluster, Error};
 
 /// Selects topics by their names.
@@ -148,32 +149,34 @@ impl Consumer {
 
     /// Commits, and revokes the partitions that may not be kept during a join. Returns the topics to
     /// subscribe to.
-    async fn prepare_to_join(&mut self, group: &Arc<Group>) -> Result<Vec<String>, Error> {
-        if self.preparing.is_none() {
-            self.commit_released(group, committable(&self.positions));
-        }
-        // A task, so that the lookup continues after `poll` returns.
-        let preparing = self.preparing.take().unwrap_or_else(|| {
-            let cluster = self.cluster.clone();
-            let config = self.config.clone();
-            let subscription = self.subscription.clone();
-            tokio::spawn(async move { subscription.topics(&cluster, &config).await })
-        });
-        let preparing = self.preparing.insert(preparing);
-        finish(&mut self.committing).await;
-        let outcome = preparing.await;
-        self.preparing = None;
-        let topics = outcome.map_err(|error| Error::Disconnected(error.to_string()))??;
-        if self.config.is_cooperative() {
-            let is_unsubscribed =
-                |partition: &TopicPartition| !topics.iter().any(|topic| **topic == *partition.topic);
-            let unsubscribed =
-                self.positions.keys().filter(|partition| is_unsubscribed(partition)).cloned().collect();
-            self.revoke(unsubscribed);
-        } else {
-            self.revoke_all(false);
-        }
-        Ok(topics)
+    fn prepare_to_join<'a>(&'a mut self, group: &'a Arc<Group>) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+        Box::pin(async move {
+            if self.preparing.is_none() {
+                self.commit_released(group, committable(&self.positions));
+            }
+            // A task, so that the lookup continues after `poll` returns.
+            let preparing = self.preparing.take().unwrap_or_else(|| {
+                let cluster = self.cluster.clone();
+                let config = self.config.clone();
+                let subscription = self.subscription.clone();
+                tokio::spawn(async move { subscription.topics(&cluster, &config).await })
+            });
+            let preparing = self.preparing.insert(preparing);
+            finish(&mut self.committing).await;
+            let outcome = preparing.await;
+            self.preparing = None;
+            let topics = outcome.map_err(|error| Error::Disconnected(error.to_string()))??;
+            if self.config.is_cooperative() {
+                let is_unsubscribed =
+                    |partition: &TopicPartition| !topics.iter().any(|topic| **topic == *partition.topic);
+                let unsubscribed =
+                    self.positions.keys().filter(|partition| is_unsubscribed(partition)).cloned().collect();
+                self.revoke(unsubscribed);
+            } else {
+                self.revoke_all(false);
+            }
+            Ok(topics)
+        })
     }
 
     fn start_join(&mut self, group: &Arc<Group>, topics: Vec<String>) {
@@ -192,7 +195,7 @@ impl Consumer {
             joined
         }));
         // The session runs from the end of the join, however late the next poll comes.
-        self.member_tasks.spawn(Arc::clone(group).send_heartbeats());
+        self.member_tasks.spawn(boxed(Arc::clone(group).send_heartbeats()));
     }
 
     /// Applies the new assignment by first revoking the partitions that were taken away and then adding the new
@@ -228,7 +231,7 @@ impl Consumer {
         if !leading.is_empty() || matches!(self.subscription, Subscription::Pattern(_)) {
             let topics = topics.into_iter().collect();
             let watched = Watched { subscription: self.subscription.clone(), topics, counts: leading };
-            self.member_tasks.spawn(watched.watch(Arc::clone(group)));
+            self.member_tasks.spawn(boxed(watched.watch(Arc::clone(group))));
         }
         if self.subscription_is_new {
             group.request_rejoin();

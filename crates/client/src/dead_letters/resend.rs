@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use super::scanner::Scanner;
 use super::{DeadLetter, DeadLetters, LetterId, Original, letter, originals};
+use crate::boxed::BoxFuture;
 use crate::random::SHARED;
 use crate::{
     Admin, DELIVER_AFTER, DELIVER_AT, Error, Header, IsolationLevel, ProducerRecord, TransactionError,
@@ -116,41 +117,44 @@ impl DeadLetters {
         }
     }
 
-    async fn run(
-        &self,
-        ids: &[LetterId],
-        to_topic: Option<&str>,
-        outcomes: &mut Outcomes,
-    ) -> Result<(), Error> {
-        let partitions = self.partitions().await?;
-        let mut config = TransactionalConfig::new(self.transactional_id());
-        // The topic decides how large a record may be.
-        config.producer.max_request_bytes = config.producer.buffer_bytes_max;
-        let init = TransactionalProducer::init(self.cluster.options().clone(), config);
-        let mut producer = init.await.map_err(|error| error.0)?;
-        let mut scanner = Scanner::new(&self.cluster);
-        for partition in partitions {
-            let offsets = Vec::from_iter(
-                ids.iter().filter(|id| id.partition == partition.partition).map(|id| id.offset),
-            );
-            let Some(&first) = offsets.first() else { continue };
-            // Reading up to the high watermark waits for open transactions, so no mark is missed.
-            let end = scanner.end(&partition, IsolationLevel::ReadUncommitted).await?;
-            let marks = super::marks(&mut scanner, &partition, first, end).await?;
-            for offsets in offsets.chunks(TRANSACTION_LETTERS_MAX) {
-                let letters = super::letters_at(&mut scanner, &partition, offsets, end, &marks).await?;
-                let prepared = self.prepare_all(&mut scanner, letters, to_topic, outcomes).await;
-                if prepared.is_empty() || self.write(&mut producer, &prepared, outcomes).await?.is_none() {
-                    continue;
-                }
-                // One record that is refused must not hold up the others.
-                for one in prepared.chunks(1) {
-                    let refusal = self.write(&mut producer, one, outcomes).await?;
-                    outcomes.extend(refusal.map(|error| (one[0].0, Resent::Failed(error))));
+    fn run<'a>(
+        &'a self,
+        ids: &'a [LetterId],
+        to_topic: Option<&'a str>,
+        outcomes: &'a mut Outcomes,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let partitions = self.partitions().await?;
+            let mut config = TransactionalConfig::new(self.transactional_id());
+            // The topic decides how large a record may be.
+            config.producer.max_request_bytes = config.producer.buffer_bytes_max;
+            let init = TransactionalProducer::init(self.cluster.options().clone(), config);
+            let mut producer = init.await.map_err(|error| error.0)?;
+            let mut scanner = Scanner::new(&self.cluster);
+            for partition in partitions {
+                let offsets = Vec::from_iter(
+                    ids.iter().filter(|id| id.partition == partition.partition).map(|id| id.offset),
+                );
+                let Some(&first) = offsets.first() else { continue };
+                // Reading up to the high watermark waits for open transactions, so no mark is missed.
+                let end = scanner.end(&partition, IsolationLevel::ReadUncommitted).await?;
+                let marks = super::marks(&mut scanner, &partition, first, end).await?;
+                for offsets in offsets.chunks(TRANSACTION_LETTERS_MAX) {
+                    let letters = super::letters_at(&mut scanner, &partition, offsets, end, &marks).await?;
+                    let prepared = self.prepare_all(&mut scanner, letters, to_topic, outcomes).await;
+                    if prepared.is_empty() || self.write(&mut producer, &prepared, outcomes).await?.is_none()
+                    {
+                        continue;
+                    }
+                    // One record that is refused must not hold up the others.
+                    for one in prepared.chunks(1) {
+                        let refusal = self.write(&mut producer, one, outcomes).await?;
+                        outcomes.extend(refusal.map(|error| (one[0].0, Resent::Failed(error))));
+                    }
                 }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     /// Letters with nothing to send get their outcomes. A partition that cannot be read fails only its own letters.

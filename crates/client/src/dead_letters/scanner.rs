@@ -6,6 +6,7 @@ use protocol::ErrorCode;
 use tokio::time::Instant;
 use types::TopicPartition;
 
+use crate::boxed::BoxFuture;
 use crate::{
     Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, Error, IsolationLevel, LATEST, PartitionReader,
     list_offsets, retry,
@@ -58,40 +59,43 @@ impl Scanner {
     }
 
     /// `next` gives the first wanted offset at or after a position.
-    async fn read(
-        &mut self,
-        partition: &TopicPartition,
+    fn read<'a>(
+        &'a mut self,
+        partition: &'a TopicPartition,
         end: i64,
-        next: &(dyn Fn(i64) -> Option<i64> + Sync),
-        each: Visitor<'_>,
-    ) -> Result<(), Error> {
-        let (mut position, mut progress) = (0, Instant::now());
-        while let Some(wanted) = next(position).filter(|wanted| *wanted < end) {
-            if self.reader.position(partition).is_none_or(|at| wanted - at > SKIPPED_RECORDS_MAX) {
-                self.reader.read_from(partition, wanted);
-            }
-            let before = self.reader.position(partition);
-            if !self.reader.poll()?.is_empty() {
-                position = position
-                    .max(offset(&self.cluster, partition, EARLIEST, IsolationLevel::ReadUncommitted).await?);
-            }
-            let records = self.reader.next_records(partition)?.into_iter();
-            records
-                .filter(|one| one.offset < end && next(one.offset) == Some(one.offset))
-                .for_each(&mut *each);
-            match self.reader.position(partition) {
-                Some(at) if Some(at) != before => (position, progress) = (at, Instant::now()),
-                _ if progress.elapsed() > self.cluster.config().request_timeout => {
-                    return Err(Error::TimedOut(format!(
-                        "{partition} could not be read at offset {wanted}. Its leader is unavailable, or a transaction is open."
-                    )));
+        next: &'a (dyn Fn(i64) -> Option<i64> + Sync),
+        each: Visitor<'a>,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let (mut position, mut progress) = (0, Instant::now());
+            while let Some(wanted) = next(position).filter(|wanted| *wanted < end) {
+                if self.reader.position(partition).is_none_or(|at| wanted - at > SKIPPED_RECORDS_MAX) {
+                    self.reader.read_from(partition, wanted);
                 }
-                Some(_) => self.reader.wait().await,
-                None => {}
+                let before = self.reader.position(partition);
+                if !self.reader.poll()?.is_empty() {
+                    position = position.max(
+                        offset(&self.cluster, partition, EARLIEST, IsolationLevel::ReadUncommitted).await?,
+                    );
+                }
+                let records = self.reader.next_records(partition)?.into_iter();
+                records
+                    .filter(|one| one.offset < end && next(one.offset) == Some(one.offset))
+                    .for_each(&mut *each);
+                match self.reader.position(partition) {
+                    Some(at) if Some(at) != before => (position, progress) = (at, Instant::now()),
+                    _ if progress.elapsed() > self.cluster.config().request_timeout => {
+                        return Err(Error::TimedOut(format!(
+                            "{partition} could not be read at offset {wanted}. Its leader is unavailable, or a transaction is open."
+                        )));
+                    }
+                    Some(_) => self.reader.wait().await,
+                    None => {}
+                }
             }
-        }
-        self.reader.remove(partition);
-        Ok(())
+            self.reader.remove(partition);
+            Ok(())
+        })
     }
 }
 

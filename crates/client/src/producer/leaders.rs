@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 use types::{NodeId, TopicPartition};
 
 use super::{Acks, Inner};
+use crate::boxed::boxed;
 use crate::cluster::Role;
 use crate::connection::LATE_AFTER;
 use crate::{Connection, Error};
@@ -46,7 +47,7 @@ impl Inner {
     pub(super) fn connect(self: &Arc<Self>, id: NodeId) {
         self.nodes().entry(id).or_default().connecting = true;
         let inner = Arc::clone(self);
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             let moved = async {
                 sleep(LATE_AFTER).await;
                 let partitions = inner.partitions_led_by(id);
@@ -76,7 +77,7 @@ impl Inner {
                 inner.forget_topics_of(id);
             }
             inner.wake.notify_one();
-        });
+        }));
     }
 
     /// The partitions with queued batches that this broker leads.
@@ -152,7 +153,7 @@ impl Inner {
         }
         self.refreshing.store(true, Ordering::Release);
         let inner = Arc::clone(self);
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             let has_leaders = leaderless.is_empty() || inner.find_leaders(&leaderless).await;
             // Some of the partitions may have a leader now.
             inner.wake.notify_one();
@@ -164,7 +165,7 @@ impl Inner {
             }
             inner.refreshing.store(false, Ordering::Release);
             inner.wake.notify_one();
-        });
+        }));
         None
     }
 

@@ -19,6 +19,7 @@ use super::accumulator::{Accumulator, Queue, Ready};
 use super::batch::{Identity, PendingBatch};
 use super::config::Acks;
 use super::shutdown::InFlight;
+use crate::boxed::boxed;
 use crate::cluster::Role;
 use crate::connection::LATE_AFTER;
 use crate::{Connection, Error, retry};
@@ -531,11 +532,11 @@ impl Inner {
         }
         if !self.requesting_identity.swap(true, Ordering::AcqRel) {
             let inner = Arc::clone(self);
-            tokio::spawn(async move {
+            tokio::spawn(boxed(async move {
                 inner.request_identity().await;
                 inner.requesting_identity.store(false, Ordering::Release);
                 inner.wake.notify_one();
-            });
+            }));
         }
         false
     }

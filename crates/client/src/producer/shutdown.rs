@@ -17,6 +17,7 @@ use types::NodeId;
 use super::accumulator::Accumulator;
 use super::sender::{self, Sent};
 use super::{Acks, Inner, Producer, ProducerConfig};
+use crate::boxed::boxed;
 use crate::{Cluster, Error};
 
 impl Producer {
@@ -87,10 +88,10 @@ impl Inner {
         self.refreshing.store(false, Ordering::Release);
         self.nodes().values_mut().for_each(|node| node.connecting = false);
         let sending = Sending(Arc::clone(self));
-        tokio::spawn(async move {
+        tokio::spawn(boxed(async move {
             let sending = sending;
             sender::run(&sending.0).await;
-        });
+        }));
     }
 
     /// Refuses further records. Queued batches no longer wait for `linger.ms`.
@@ -144,7 +145,7 @@ fn send_the_rest(cluster: Cluster, config: ProducerConfig, state: Accumulator) -
 async fn confirm_received(cluster: &Cluster) {
     let mut answers = JoinSet::new();
     for connection in cluster.metadata().brokers.into_keys().filter_map(|id| cluster.open_node(id)) {
-        answers.spawn(async move { connection.call(&ApiVersionsRequest::default()).await.map(drop) });
+        answers.spawn(boxed(async move { connection.call(&ApiVersionsRequest::default()).await.map(drop) }));
     }
     while answers.join_next().await.is_some() {}
 }

@@ -23,6 +23,7 @@ pub(super) use ongoing::Ongoing;
 use ongoing::Protocol;
 use requests::Registration;
 
+use crate::boxed::boxed;
 use crate::coordinator::Coordinator;
 use crate::{
     BatchCompletion, Cluster, ClusterOptions, Committed, Completion, CoordinatorKind, Delivery, Error,
@@ -125,8 +126,9 @@ impl TransactionalProducer {
         let inner = self.producer.inner();
         inner.begin_transaction(&ongoing, *identity);
         if *protocol == Protocol::Explicit {
-            self.adding
-                .spawn(Arc::clone(inner).add_partitions(Arc::clone(&ongoing), self.registration.clone()));
+            self.adding.spawn(boxed(
+                Arc::clone(inner).add_partitions(Arc::clone(&ongoing), self.registration.clone()),
+            ));
         }
         Ok(Transaction { owner: self, ongoing, records: 0, offsets_in_doubt: 0, refused_offsets: None })
     }

@@ -20,6 +20,7 @@ use super::held::{Held, Source};
 use super::membership::{Member, Routes};
 use super::session::Session;
 use super::{AcknowledgeType, AcquireMode, ShareConsumerConfig, ShareRecord, acquired};
+use crate::boxed::{BoxFuture, boxed};
 use crate::consumer::fetched::Fetched;
 use crate::{Cluster, Connection, Error};
 use replies::Reply;
@@ -161,23 +162,33 @@ impl Leaders {
             match session.connection.clone() {
                 None if wants_fetch => {
                     session.is_busy = true;
-                    self.in_flight.spawn(connect(node, self.cluster.clone(), session.route.address.clone()));
+                    self.in_flight.spawn(boxed(connect(
+                        node,
+                        self.cluster.clone(),
+                        session.route.address.clone(),
+                    )));
                 }
                 Some(connection) if wants_fetch && has_turn && session.can_fetch_with_acknowledgements() => {
                     let request = session.fetch(&self.member, &self.config, wait);
                     session.fetch_overdue = now.checked_add(wait.saturating_add(LATENESS_MAX));
                     let reply = |response| Reply::Fetched(response, Instant::now());
-                    self.in_flight.spawn(call(
+                    self.in_flight.spawn(boxed(call(
                         node,
                         connection,
                         request,
                         time_limit.saturating_add(wait),
                         reply,
-                    ));
+                    )));
                 }
                 Some(connection) if !session.unsent.is_empty() => {
                     let request = session.acknowledge(&self.member, false);
-                    self.in_flight.spawn(call(node, connection, request, time_limit, Reply::Acknowledged));
+                    self.in_flight.spawn(boxed(call(
+                        node,
+                        connection,
+                        request,
+                        time_limit,
+                        Reply::Acknowledged,
+                    )));
                 }
                 _ => {}
             }
@@ -208,20 +219,29 @@ impl Leaders {
 
     /// Ends all sessions, each with its last acknowledgements. A fetch in flight is awaited first, because Kafka would
     /// let it acquire records for a session that has ended.
-    pub async fn close(&mut self) {
-        let time_limit = self.cluster.config().request_timeout;
-        loop {
-            for (&node, session) in self.sessions.iter_mut().filter(|(_, one)| one.is_open() && !one.is_busy)
-            {
-                let Some(connection) = session.connection.clone() else { continue };
-                let request = session.acknowledge(&self.member, true);
-                self.in_flight.spawn(call(node, connection, request, time_limit, Reply::Acknowledged));
+    pub fn close(&mut self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let time_limit = self.cluster.config().request_timeout;
+            loop {
+                for (&node, session) in
+                    self.sessions.iter_mut().filter(|(_, one)| one.is_open() && !one.is_busy)
+                {
+                    let Some(connection) = session.connection.clone() else { continue };
+                    let request = session.acknowledge(&self.member, true);
+                    self.in_flight.spawn(boxed(call(
+                        node,
+                        connection,
+                        request,
+                        time_limit,
+                        Reply::Acknowledged,
+                    )));
+                }
+                if !self.sessions.values().any(|session| session.is_busy && session.connection.is_some()) {
+                    return;
+                }
+                self.wait().await;
             }
-            if !self.sessions.values().any(|session| session.is_busy && session.connection.is_some()) {
-                return;
-            }
-            self.wait().await;
-        }
+        })
     }
 }
 

@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use types::{NodeId, TopicIdPartition, TopicPartition, Uuid};
 
 use super::{CHECK_INTERVAL, ShareConsumerConfig};
+use crate::boxed::boxed;
 use crate::consumer::subscription::check_topics;
 use crate::coordinator::Coordinator;
 use crate::random::SHARED;
@@ -134,8 +135,8 @@ impl Membership {
             self.member.heartbeat_due.notify_one();
         }
         if self.tasks.is_empty() {
-            self.tasks.spawn(Arc::clone(&self.member).send_heartbeats());
-            self.tasks.spawn(Arc::clone(&self.member).follow_leaders());
+            self.tasks.spawn(boxed(Arc::clone(&self.member).send_heartbeats()));
+            self.tasks.spawn(boxed(Arc::clone(&self.member).follow_leaders()));
         }
         state.failure.take().map_or(Ok(()), Err)
     }
@@ -153,7 +154,7 @@ impl Drop for Membership {
         if let Some(runtime) = Handle::try_current().ok().filter(|_| !self.tasks.is_empty()) {
             self.tasks.abort_all();
             let member = self.member();
-            runtime.spawn(async move { member.leave().await });
+            runtime.spawn(boxed(async move { member.leave().await }));
         }
     }
 }

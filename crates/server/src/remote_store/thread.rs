@@ -7,6 +7,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::boxed;
 use object_stores::{Content, Error, Location, Store};
 use protocol::RecordsPart;
 use tiering::store::{Body, StoreCall, StoreError, StoreReply, StoreRequest};
@@ -63,16 +64,16 @@ impl RemoteStore {
             let outcome = tokio::time::timeout(timeout, client.run(request, timeout)).await;
             outcome.unwrap_or(Err(StoreError::Timeout))
         });
-        self.runtime.spawn(async move {
+        self.runtime.spawn(boxed(async move {
             let result = task.await.unwrap_or_else(|_| Err(panicked()));
             reply(StoreReply { id, result });
-        });
+        }));
     }
 
     /// Writes, reads and deletes a probe. The outcome is logged, unless it is a refusal that `waiter` still takes.
     pub(super) fn check(&self, waiter: mpsc::Sender<object_stores::Result<()>>) {
         let client = Arc::clone(&self.client);
-        self.runtime.spawn(async move {
+        self.runtime.spawn(boxed(async move {
             let outcome = async { client.store().await?.check(CHECK_TIMEOUT).await }.await;
             let is_taken = waiter.send(outcome.clone()).is_ok();
             match outcome {
@@ -82,7 +83,7 @@ impl RemoteStore {
                     "tiered storage does not work, so segments stay on the local disks until it does: {error}"
                 ),
             }
-        });
+        }));
     }
 }
 

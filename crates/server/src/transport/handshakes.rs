@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use client::boxed;
 use tls::{ClientTls, ServerTls};
 use tokio::runtime::Handle;
 use tokio_rustls::{TlsAcceptor, TlsConnector};
@@ -159,13 +160,13 @@ impl Worker {
             Ok(handle) => handle,
             Err(error) => return done(Err(error.into())),
         };
-        handle.spawn(async move {
+        handle.spawn(boxed(async move {
             let late = || {
                 let ms = timeout.as_millis();
                 HandshakeError::Failed(format!("it took more than {ms} ms (barnabas.login.timeout.ms)"))
             };
             done(tokio::time::timeout(timeout, handshake).await.unwrap_or_else(|_| Err(late())));
-        });
+        }));
     }
 
     /// Returns the handle of the thread's runtime. Starts the thread if it is not running.

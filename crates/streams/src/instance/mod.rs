@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 
-use client::{Cluster, ClusterOptions, OffsetReset};
+use client::{Cluster, ClusterOptions, OffsetReset, boxed};
 use streams_state::State;
 use streams_topology::{Plan, Task, TaskConfig, Topology};
 use tokio::runtime::Handle;
@@ -103,8 +103,8 @@ impl Shared {
             plan,
             settings,
         });
-        shared.background.spawn(claims::remove_unused_state(Arc::clone(&shared)));
-        shared.background.spawn(health::watch(Arc::clone(&shared)));
+        shared.background.spawn(boxed(claims::remove_unused_state(Arc::clone(&shared))));
+        shared.background.spawn(boxed(health::watch(Arc::clone(&shared))));
         shared.start_threads();
         Ok(shared)
     }

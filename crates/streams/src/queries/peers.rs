@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use client::boxed;
 use http_client::http::header::{AUTHORIZATION, CONTENT_TYPE, HOST};
 use http_client::http::{HeaderValue, Request, StatusCode};
 use http_client::streaming::Pool;
@@ -38,7 +39,7 @@ impl Peers {
         let (peers, to, body) = (self.clone(), host.clone(), Bytes::from(serde_json::to_vec(read)?));
         let exchange = self
             .background
-            .spawn(async move { drop(sender.send(peers.exchange(&to, partition, body).await)) });
+            .spawn(boxed(async move { drop(sender.send(peers.exchange(&to, partition, body).await)) }));
         let outcome = receiver.recv_timeout(self.timeout);
         exchange.abort();
         let (status, body) =

@@ -7,7 +7,7 @@
 //!
 //! After a crash before step 4, the stores are behind the changelogs and restore the rest.
 
-use client::{Admin, Committed, ErrorCode, GroupMetadata};
+use client::{Admin, Committed, ErrorCode, GroupMetadata, boxed};
 
 use super::sender::Offsets;
 use super::tasks::Slot;
@@ -191,7 +191,7 @@ impl Thread {
         }
         self.purge_at_ms = now_ms().saturating_add(self.shared.settings.purge_interval_ms);
         let (shared, offsets) = (self.shared.clone(), std::mem::take(&mut self.purgeable));
-        let purging = self.shared.background.spawn(async move {
+        let purging = self.shared.background.spawn(boxed(async move {
             let admin = Admin::new(shared.admin.clone());
             for (partition, offset) in offsets {
                 let Err(error) = admin.delete_records(&partition, offset).await else { continue };
@@ -200,7 +200,7 @@ impl Thread {
                     tracing::warn!("Cannot delete the processed records of {partition}: {error}");
                 }
             }
-        });
+        }));
         self.purging = Some(Pending::spawn(&self.link.thread, async move { drop(purging.await) }));
     }
 }

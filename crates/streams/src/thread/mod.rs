@@ -17,7 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::{Cluster, GroupOffsets, PartitionReader, TopicPartition};
+use client::{Cluster, GroupOffsets, PartitionReader, TopicPartition, boxed};
 
 use self::tasks::Slot;
 pub use self::tasks::feed;
@@ -100,7 +100,7 @@ pub fn run(shared: &Arc<Shared>, number: usize, control: &Control) -> Option<(Ru
         let running =
             member::run(Arc::clone(shared), Arc::clone(&control.link), shared.profile_of(number), cluster);
         let (ended, end) = std::sync::mpsc::channel::<()>();
-        shared.background.spawn(async move { drop((running.await, ended)) });
+        shared.background.spawn(boxed(async move { drop((running.await, ended)) }));
         member = Some(end);
         failure = catching_panics(thread.run(control)).await.err();
         thread.close().await;

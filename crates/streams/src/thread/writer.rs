@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{BatchOutcome, ErrorCode, GroupMetadata, Header, ProducerBatch, ProducerRecord, TopicPartition};
+use client::{
+    BatchOutcome, ErrorCode, GroupMetadata, Header, ProducerBatch, ProducerRecord, TopicPartition, boxed,
+};
 use client::{TransactionalConfig, partition_of_key};
 use foldhash::HashMap;
 use streams_topology::{Outlet, Output, Partitions, Response, Task};
@@ -170,10 +172,10 @@ impl Writer {
     fn count_partitions(&mut self, topic: &Arc<str>) -> Result<i32, Trouble> {
         let (sender, receiver) = std::sync::mpsc::channel();
         let (shared, name) = (Arc::clone(&self.shared), Arc::clone(topic));
-        self.shared.background.spawn(async move {
+        self.shared.background.spawn(boxed(async move {
             let ask = || lookups::sink_partitions(&shared.sinks, &name);
             let _ = sender.send(lookups::retrying(shared.settings.producer.max_block, ask).await);
-        });
+        }));
         let ended = || Err(client::Error::Disconnected("the instance has ended".to_owned()));
         let count = receiver
             .recv()

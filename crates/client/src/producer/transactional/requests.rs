@@ -16,6 +16,7 @@ use protocol::messages::{
 use types::{ProducerEpoch, ProducerId, TopicPartition};
 
 use super::ongoing::Protocol;
+use crate::boxed::BoxFuture;
 use crate::coordinator::Coordinator;
 use crate::producer::batch::Identity;
 use crate::{Committed, Error, GroupMetadata};
@@ -33,27 +34,31 @@ pub struct Registration {
 }
 
 impl Registration {
-    pub async fn init(
+    pub fn init(
         coordinator: Coordinator,
         transaction_timeout: Duration,
-    ) -> Result<Registration, Error> {
-        let (response, connection) = coordinator.init_producer_id(transaction_timeout, None).await?;
-        let mut features = connection.versions().finalized_features.iter();
-        let is_implicit =
-            features.any(|one| one.name == *"transaction.version" && one.max_version_level >= 2);
-        Ok(Registration {
-            coordinator: Arc::new(coordinator),
-            identity: identity(response.producer_id, response.producer_epoch),
-            protocol: if is_implicit { Protocol::Implicit } else { Protocol::Explicit },
-            transaction_timeout,
+    ) -> BoxFuture<'static, Result<Registration, Error>> {
+        Box::pin(async move {
+            let (response, connection) = coordinator.init_producer_id(transaction_timeout, None).await?;
+            let mut features = connection.versions().finalized_features.iter();
+            let is_implicit =
+                features.any(|one| one.name == *"transaction.version" && one.max_version_level >= 2);
+            Ok(Registration {
+                coordinator: Arc::new(coordinator),
+                identity: identity(response.producer_id, response.producer_epoch),
+                protocol: if is_implicit { Protocol::Implicit } else { Protocol::Explicit },
+                transaction_timeout,
+            })
         })
     }
 
-    pub async fn bump_epoch(&mut self) -> Result<(), Error> {
-        let current = Some((self.identity.id.0, self.identity.epoch.0));
-        let (response, _) = self.coordinator.init_producer_id(self.transaction_timeout, current).await?;
-        self.identity = identity(response.producer_id, response.producer_epoch);
-        Ok(())
+    pub fn bump_epoch(&mut self) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let current = Some((self.identity.id.0, self.identity.epoch.0));
+            let (response, _) = self.coordinator.init_producer_id(self.transaction_timeout, current).await?;
+            self.identity = identity(response.producer_id, response.producer_epoch);
+            Ok(())
+        })
     }
 
     /// Adds partitions to the transaction. `partitions` must be sorted by topic.
@@ -76,52 +81,57 @@ impl Registration {
         self.coordinator.call(&request, ADD_PARTITIONS_VERSION_MAX, error_code).await.map(drop)
     }
 
-    pub async fn send_offsets(
-        &self,
-        group_coordinator: &Coordinator,
-        offsets: &BTreeMap<TopicPartition, Committed>,
-        group: &GroupMetadata,
-    ) -> Result<(), Error> {
-        if self.protocol == Protocol::Explicit {
-            let request = AddOffsetsToTxnRequest {
+    pub fn send_offsets<'a>(
+        &'a self,
+        group_coordinator: &'a Coordinator,
+        offsets: &'a BTreeMap<TopicPartition, Committed>,
+        group: &'a GroupMetadata,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            if self.protocol == Protocol::Explicit {
+                let request = AddOffsetsToTxnRequest {
+                    transactional_id: self.coordinator.key.clone(),
+                    producer_id: self.identity.id.0,
+                    producer_epoch: self.identity.epoch.0,
+                    group_id: group.group_id.clone(),
+                };
+                self.coordinator.call(&request, i16::MAX, |response| response.error_code).await?;
+            }
+            let request = TxnOffsetCommitRequest {
                 transactional_id: self.coordinator.key.clone(),
+                group_id: group.group_id.clone(),
                 producer_id: self.identity.id.0,
                 producer_epoch: self.identity.epoch.0,
-                group_id: group.group_id.clone(),
+                generation_id_or_member_epoch: group.generation,
+                member_id: group.member_id.clone(),
+                group_instance_id: group.instance_id.clone(),
+                topics: by_topic(offsets),
             };
-            self.coordinator.call(&request, i16::MAX, |response| response.error_code).await?;
-        }
-        let request = TxnOffsetCommitRequest {
-            transactional_id: self.coordinator.key.clone(),
-            group_id: group.group_id.clone(),
-            producer_id: self.identity.id.0,
-            producer_epoch: self.identity.epoch.0,
-            generation_id_or_member_epoch: group.generation,
-            member_id: group.member_id.clone(),
-            group_instance_id: group.instance_id.clone(),
-            topics: by_topic(offsets),
-        };
-        let error_code = |response: &TxnOffsetCommitResponse| {
-            worst(response.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
-        };
-        group_coordinator.call(&request, self.protocol.commit_version_max(), error_code).await.map(drop)
+            let error_code = |response: &TxnOffsetCommitResponse| {
+                worst(response.topics.iter().flat_map(|topic| &topic.partitions).map(|one| one.error_code))
+            };
+            group_coordinator.call(&request, self.protocol.commit_version_max(), error_code).await.map(drop)
+        })
     }
 
     /// Commits or aborts the transaction. If the response contains a new producer epoch, it is used for the next
     /// transaction.
-    pub async fn end(&mut self, committed: bool) -> Result<(), Error> {
-        let request = EndTxnRequest {
-            transactional_id: self.coordinator.key.clone(),
-            producer_id: self.identity.id.0,
-            producer_epoch: self.identity.epoch.0,
-            committed,
-        };
-        let version = self.protocol.commit_version_max();
-        let (response, _) = self.coordinator.call(&request, version, |response| response.error_code).await?;
-        if response.producer_id >= 0 {
-            self.identity = identity(response.producer_id, response.producer_epoch);
-        }
-        Ok(())
+    pub fn end(&mut self, committed: bool) -> BoxFuture<'_, Result<(), Error>> {
+        Box::pin(async move {
+            let request = EndTxnRequest {
+                transactional_id: self.coordinator.key.clone(),
+                producer_id: self.identity.id.0,
+                producer_epoch: self.identity.epoch.0,
+                committed,
+            };
+            let version = self.protocol.commit_version_max();
+            let (response, _) =
+                self.coordinator.call(&request, version, |response| response.error_code).await?;
+            if response.producer_id >= 0 {
+                self.identity = identity(response.producer_id, response.producer_epoch);
+            }
+            Ok(())
+        })
     }
 }
 
