@@ -30,8 +30,7 @@ mod topics;
 mod transactions;
 mod watch;
 
-use gateway::Routes;
-use utoipa_axum::routes;
+use gateway::{Routes, routes};
 
 pub(crate) use groups::GroupLags;
 pub(crate) use read::processes::{ProcessUsage, process_usages};

@@ -5,10 +5,9 @@ use std::sync::{Arc, OnceLock};
 
 use axum::extract::State;
 use client::AclOperation;
-use gateway::{Access, ApiError, Gateway, Params, Routes};
+use gateway::{Access, ApiError, Gateway, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use crate::list::{Answer, List, ListQuery};
 

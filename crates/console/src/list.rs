@@ -31,6 +31,27 @@ pub trait Row: Serialize {
     fn cell(&self, column: &str) -> Cell<'_>;
 }
 
+/// Rows of any type, so that search, order and export are compiled once.
+trait Table {
+    fn columns(&self) -> &'static [&'static str];
+    fn row_count(&self) -> usize;
+    fn cell(&self, row: usize, column: &str) -> Cell<'_>;
+}
+
+impl<R: Row> Table for Vec<R> {
+    fn columns(&self) -> &'static [&'static str] {
+        R::COLUMNS
+    }
+
+    fn row_count(&self) -> usize {
+        self.len()
+    }
+
+    fn cell(&self, row: usize, column: &str) -> Cell<'_> {
+        self[row].cell(column)
+    }
+}
+
 /// Implements `Row` from fields whose types have `ToCell`: `columns!(UserRow: name, mechanisms)`.
 #[macro_export]
 macro_rules! columns {
@@ -98,21 +119,36 @@ impl ListQuery {
     }
 
     /// Searches, sorts and pages the rows. Equal rows keep their order. A CSV file is called `name`.csv.
-    pub fn answer<R: Row>(&self, name: &'static str, mut rows: Vec<R>) -> Result<Answer<R>, ApiError> {
+    pub fn answer<R: Row>(&self, name: &'static str, rows: Vec<R>) -> Result<Answer<R>, ApiError> {
+        let (selected, total) = self.select(&rows)?;
+        let mut slots = Vec::with_capacity(rows.len());
+        for row in rows {
+            slots.push(Some(row));
+        }
+        let mut items = Vec::with_capacity(selected.len());
+        for index in selected {
+            items.push(slots[index].take().expect("each row is selected once"));
+        }
+        let list = List { items, total, loading: false };
+        Ok(Answer { list, more: Map::new(), file_name: self.is_export().then_some(name) })
+    }
+
+    /// The indexes of the rows of the response, in their order, and the number of rows that match.
+    fn select(&self, table: &dyn Table) -> Result<(Vec<usize>, usize), ApiError> {
         let (page, page_size) = self.checked_page()?;
         let words = words(self.search.as_deref().unwrap_or_default())?;
+        let mut rows: Vec<usize> = (0..table.row_count()).collect();
         if !words.is_empty() {
-            rows.retain(|row| has_words(row, &words));
+            rows.retain(|&row| has_words(table, row, &words));
         }
         if let Some(order) = self.sort.as_deref().filter(|order| !order.is_empty()) {
-            sort(&mut rows, order)?;
+            sort(table, &mut rows, order)?;
         }
         let total = rows.len();
         if !self.is_export() {
             rows = rows.into_iter().skip((page - 1).saturating_mul(page_size)).take(page_size).collect();
         }
-        let list = List { items: rows, total, loading: false };
-        Ok(Answer { list, more: Map::new(), file_name: self.is_export().then_some(name) })
+        Ok((rows, total))
     }
 
     /// For a list whose other columns are filled only for the rows of the answer.
@@ -153,10 +189,10 @@ pub(crate) fn words(search: &str) -> Result<Vec<String>, ApiError> {
 }
 
 /// The search covers all texts, and the first column even if it is a number, because that column names the row.
-fn has_words<R: Row>(row: &R, words: &[String]) -> bool {
+fn has_words(table: &dyn Table, row: usize, words: &[String]) -> bool {
     let mut texts = String::new();
-    for (index, column) in R::COLUMNS.iter().enumerate() {
-        match row.cell(column) {
+    for (index, column) in table.columns().iter().enumerate() {
+        match table.cell(row, column) {
             Cell::Text(text) => texts.push_str(&text),
             Cell::Integer(number) if index == 0 => texts.push_str(&number.to_string()),
             _ => continue,
@@ -167,15 +203,16 @@ fn has_words<R: Row>(row: &R, words: &[String]) -> bool {
     words.iter().all(|word| texts.contains(word))
 }
 
-fn sort<R: Row>(rows: &mut Vec<R>, order: &str) -> Result<(), ApiError> {
+fn sort(table: &dyn Table, rows: &mut Vec<usize>, order: &str) -> Result<(), ApiError> {
     let (column, descends) = order.strip_prefix('-').map_or((order, false), |column| (column, true));
-    if !R::COLUMNS.contains(&column) {
-        let columns = R::COLUMNS.join(", ");
+    if !table.columns().contains(&column) {
+        let columns = table.columns().join(", ");
         return Err(ApiError::bad_request(format!(
             "sort must be one of {columns}, with - before it to descend."
         )));
     }
-    let mut keyed: Vec<_> = rows.drain(..).map(|row| (row.cell(column).into_sort_key(), row)).collect();
+    let mut keyed: Vec<_> =
+        rows.drain(..).map(|row| (table.cell(row, column).into_sort_key(), row)).collect();
     keyed.sort_by(|(a, _), (b, _)| a.compare(b, descends));
     rows.extend(keyed.into_iter().map(|(_, row)| row));
     Ok(())

@@ -4,10 +4,9 @@ use std::sync::{Arc, OnceLock};
 
 use axum::Json;
 use axum::extract::State;
-use gateway::{Access, Gateway, Routes};
+use gateway::{Access, Gateway, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 /// Where the settings of a console come from.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize, ToSchema)]

@@ -11,6 +11,7 @@ use barnabas_schema_client::Registry;
 use client::messages::metadata_request::MetadataRequestTopic;
 use client::messages::{DescribeClusterRequest, MetadataRequest};
 use client::{AclOperation, Admin, Cluster};
+use futures_util::future::BoxFuture;
 
 use crate::logins::{Login, Proof};
 use crate::{ApiError, Gateway, Target, TargetConnect};
@@ -63,25 +64,30 @@ impl Access {
     }
 
     /// Whether the cluster allows the caller this operation on the cluster itself.
-    pub async fn may(&self, operation: AclOperation) -> Result<bool, ApiError> {
-        let request =
-            DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
-        let operations = self.admin().call(&request).await?.cluster_authorized_operations;
-        Ok(operations & 1 << operation as i8 != 0)
+    pub fn may(&self, operation: AclOperation) -> BoxFuture<'_, Result<bool, ApiError>> {
+        Box::pin(async move {
+            let request =
+                DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+            let operations = self.admin().call(&request).await?.cluster_authorized_operations;
+            Ok(operations & 1 << operation as i8 != 0)
+        })
     }
 
     /// Whether the cluster allows the caller to write to at least one of these topics. They need not exist.
-    pub async fn may_write_one_of(&self, topics: &[&str]) -> Result<bool, ApiError> {
-        let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
-        let request = MetadataRequest {
-            topics: Some(topics.iter().map(topic).collect()),
-            allow_auto_topic_creation: false,
-            include_topic_authorized_operations: true,
-            ..Default::default()
-        };
-        // Without a right to describe the topic, the operations are `i32::MIN`, which has no such bit.
-        let topics = self.admin().call(&request).await?.topics;
-        Ok(topics.iter().any(|one| one.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0))
+    pub fn may_write_one_of<'a>(&'a self, topics: &'a [&'a str]) -> BoxFuture<'a, Result<bool, ApiError>> {
+        Box::pin(async move {
+            let topic =
+                |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+            let request = MetadataRequest {
+                topics: Some(topics.iter().map(topic).collect()),
+                allow_auto_topic_creation: false,
+                include_topic_authorized_operations: true,
+                ..Default::default()
+            };
+            // Without a right to describe the topic, the operations are `i32::MIN`, which has no such bit.
+            let topics = self.admin().call(&request).await?.topics;
+            Ok(topics.iter().any(|one| one.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0))
+        })
     }
 
     /// Ends when the cluster refuses the caller's credentials. A response that takes long races with it, because a broker
@@ -140,16 +146,29 @@ impl FromRequestParts<Arc<Gateway>> for Access {
     type Rejection = ApiError;
 
     async fn from_request_parts(parts: &mut Parts, gateway: &Arc<Gateway>) -> Result<Access, ApiError> {
-        let names = RawPathParams::from_request_parts(parts, gateway).await;
-        let names = names.map_err(|rejection| ApiError::bad_request(rejection.body_text()))?;
-        let access = match (names.iter().find(|(name, _)| *name == "cluster_id"), gateway.targets.first()) {
-            (Some((_, id)), _) => gateway.find(id, &parts.headers).await?,
-            (None, Some(first)) => gateway.access(first, &parts.headers).await?,
-            (None, None) => return Err(ApiError::not_found("No cluster is configured.")),
-        };
-        if let Some(keep_alive) = parts.extensions.get::<KeepAlive>() {
-            keep_alive.grant();
-        }
-        Ok(access)
+        Access::of_request(parts, gateway).await
+    }
+}
+
+impl Access {
+    /// Boxed, because nearly every handler would otherwise contain the whole login.
+    fn of_request<'a>(
+        parts: &'a mut Parts,
+        gateway: &'a Arc<Gateway>,
+    ) -> BoxFuture<'a, Result<Access, ApiError>> {
+        Box::pin(async move {
+            let names = RawPathParams::from_request_parts(parts, gateway).await;
+            let names = names.map_err(|rejection| ApiError::bad_request(rejection.body_text()))?;
+            let access = match (names.iter().find(|(name, _)| *name == "cluster_id"), gateway.targets.first())
+            {
+                (Some((_, id)), _) => gateway.find(id, &parts.headers).await?,
+                (None, Some(first)) => gateway.access(first, &parts.headers).await?,
+                (None, None) => return Err(ApiError::not_found("No cluster is configured.")),
+            };
+            if let Some(keep_alive) = parts.extensions.get::<KeepAlive>() {
+                keep_alive.grant();
+            }
+            Ok(access)
+        })
     }
 }

@@ -16,6 +16,7 @@ use barnabas_http::Credentials;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use client::{AclOperation, Properties};
+use futures_util::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::time::timeout;
@@ -157,20 +158,32 @@ impl TargetConnect {
         path: &str,
         body: Option<&Value>,
     ) -> Result<T, ApiError> {
-        let (first, mut reasons) = (self.current.load(Ordering::Relaxed), Vec::new());
-        for at in (first..first + self.urls.len()).map(|at| at % self.urls.len()) {
-            let failure = match self.ask(&self.urls[at], &method, path, body).await {
-                Ok((status, answer)) => return outcome(self.prefix, status, &answer),
-                Err(failure) => failure,
-            };
-            self.current.store(at + 1, Ordering::Relaxed);
-            reasons.push(format!("Connect at {} does not respond: {}.", self.urls[at], failure.reason));
-            if failure.may_have_arrived && method != Method::GET {
-                reasons.push("It may still carry out the request.".to_owned());
-                break;
+        let (status, answer) = self.ask_any(method, path, body).await?;
+        outcome(self.prefix, status, &answer)
+    }
+
+    fn ask_any<'a>(
+        &'a self,
+        method: Method,
+        path: &'a str,
+        body: Option<&'a Value>,
+    ) -> BoxFuture<'a, Result<(StatusCode, Bytes), ApiError>> {
+        Box::pin(async move {
+            let (first, mut reasons) = (self.current.load(Ordering::Relaxed), Vec::new());
+            for at in (first..first + self.urls.len()).map(|at| at % self.urls.len()) {
+                let failure = match self.ask(&self.urls[at], &method, path, body).await {
+                    Ok(response) => return Ok(response),
+                    Err(failure) => failure,
+                };
+                self.current.store(at + 1, Ordering::Relaxed);
+                reasons.push(format!("Connect at {} does not respond: {}.", self.urls[at], failure.reason));
+                if failure.may_have_arrived && method != Method::GET {
+                    reasons.push("It may still carry out the request.".to_owned());
+                    break;
+                }
             }
-        }
-        Err(ApiError::new(NO_CONNECT, reasons.join(" ")))
+            Err(ApiError::new(NO_CONNECT, reasons.join(" ")))
+        })
     }
 
     async fn ask(

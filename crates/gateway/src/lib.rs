@@ -16,6 +16,7 @@ mod parsed_json;
 mod peers;
 pub mod quoted;
 mod registry;
+pub mod routing;
 mod service;
 mod sessions;
 mod shared;

@@ -9,7 +9,8 @@ use barnabas_http::Credentials;
 use barnabas_schema_client::Registry;
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
-use client::{Cluster, Error, ErrorCode};
+use client::{Cluster, Error, ErrorCode, boxed};
+use futures_util::future::BoxFuture;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -112,46 +113,48 @@ impl Logins {
         }
     }
 
-    async fn add(
-        &self,
+    fn add<'a>(
+        &'a self,
         key: Key,
-        target: &Arc<Target>,
-        proof: Option<&Proof>,
-    ) -> Result<Arc<Login>, ApiError> {
-        let _attempt = self.attempts.acquire().await;
-        let cluster = connect(target, proof).await?;
-        let cluster_id = cluster.refresh(Some(&[])).await?.cluster_id.map(|id| id.to_string());
-        let cluster_id = cluster_id.unwrap_or_else(|| target.name.clone());
-        target.cluster_id.get_or_init(|| cluster_id.clone());
-        let mut known = lock(&self.known);
-        if let Some(first) = known.get(&key) {
-            return Ok(Arc::clone(first));
-        }
-        if known.len() >= LOGINS_MAX {
-            let oldest = known.values().min_by_key(|login| *lock(&login.used)).map(|login| login.key);
-            known.remove(&oldest.unwrap_or(key));
-        }
-        let (credentials, grant) = match proof {
-            Some(Proof::Given(credentials)) => (Some(credentials), None),
-            Some(Proof::Grant(grant)) => (None, Some(Arc::downgrade(grant))),
-            None => (None, None),
-        };
-        let login = Arc::new(Login {
-            key,
-            target: Arc::clone(target),
-            cluster,
-            cluster_id,
-            principal: principal(proof),
-            shared: Shared::default(),
-            registry: target.registry.as_ref().map(|registry| registry.of_caller(proof)),
-            connect: target.connect.as_ref().map(|connect| connect.of_caller(credentials)),
-            grant,
-            used: Mutex::new(Instant::now()),
-            accepted: Mutex::new(Instant::now()),
-        });
-        known.insert(key, Arc::clone(&login));
-        tokio::spawn(drop_when_idle(Arc::clone(&self.known), Arc::downgrade(&login)));
-        Ok(login)
+        target: &'a Arc<Target>,
+        proof: Option<&'a Proof>,
+    ) -> BoxFuture<'a, Result<Arc<Login>, ApiError>> {
+        Box::pin(async move {
+            let _attempt = self.attempts.acquire().await;
+            let cluster = connect(target, proof).await?;
+            let cluster_id = cluster.refresh(Some(&[])).await?.cluster_id.map(|id| id.to_string());
+            let cluster_id = cluster_id.unwrap_or_else(|| target.name.clone());
+            target.cluster_id.get_or_init(|| cluster_id.clone());
+            let mut known = lock(&self.known);
+            if let Some(first) = known.get(&key) {
+                return Ok(Arc::clone(first));
+            }
+            if known.len() >= LOGINS_MAX {
+                let oldest = known.values().min_by_key(|login| *lock(&login.used)).map(|login| login.key);
+                known.remove(&oldest.unwrap_or(key));
+            }
+            let (credentials, grant) = match proof {
+                Some(Proof::Given(credentials)) => (Some(credentials), None),
+                Some(Proof::Grant(grant)) => (None, Some(Arc::downgrade(grant))),
+                None => (None, None),
+            };
+            let login = Arc::new(Login {
+                key,
+                target: Arc::clone(target),
+                cluster,
+                cluster_id,
+                principal: principal(proof),
+                shared: Shared::default(),
+                registry: target.registry.as_ref().map(|registry| registry.of_caller(proof)),
+                connect: target.connect.as_ref().map(|connect| connect.of_caller(credentials)),
+                grant,
+                used: Mutex::new(Instant::now()),
+                accepted: Mutex::new(Instant::now()),
+            });
+            known.insert(key, Arc::clone(&login));
+            tokio::spawn(boxed(drop_when_idle(Arc::clone(&self.known), Arc::downgrade(&login))));
+            Ok(login)
+        })
     }
 }
 

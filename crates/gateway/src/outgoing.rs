@@ -4,9 +4,14 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use client::Properties;
+use futures_util::future::BoxFuture;
 
 /// Sends the request to `url`, and returns the answer while it arrives. `trust` has the `ssl.*` settings for HTTPS.
 /// Redirects are not followed, and the caller limits the time for the answer. No error quotes the URL.
-pub async fn send(url: &str, trust: &Properties, request: Request) -> Result<Response, http_client::Error> {
-    Ok(http_client::streaming::send(url, trust, request).await?.map(Body::new))
+pub fn send<'a>(
+    url: &'a str,
+    trust: &'a Properties,
+    request: Request,
+) -> BoxFuture<'a, Result<Response, http_client::Error>> {
+    Box::pin(async move { Ok(http_client::streaming::send(url, trust, request).await?.map(Body::new)) })
 }

@@ -9,6 +9,7 @@ use axum::response::Response;
 use client::Admin;
 use client::messages::DescribeConfigsRequest;
 use client::messages::describe_configs_request::DescribeConfigsResource;
+use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 
 use crate::{Access, ApiError, Gateway, lock};
@@ -61,15 +62,22 @@ impl Gateway {
 
     /// Sends a request to one of `peers`, with its headers, and returns the answer while it arrives. The cookie of a
     /// session is not sent, because only this process knows it.
-    pub async fn forward(&self, url: &str, mut request: Request) -> Result<Response, ApiError> {
-        let unreachable =
-            |error| ApiError::new(50302, format!("The node at {url} does not respond: {error}"));
-        let trust = self.targets.first().map(|target| target.properties.clone()).unwrap_or_default();
-        request.headers_mut().remove(COOKIE);
-        let address = format!("{url}{}", request.uri().path_and_query().map_or("/", |path| path.as_str()));
-        let mut response = crate::send(&address, &trust, request).await.map_err(unreachable)?;
-        response.headers_mut().remove(CONNECTION);
-        Ok(response)
+    pub fn forward<'a>(
+        &'a self,
+        url: &'a str,
+        mut request: Request,
+    ) -> BoxFuture<'a, Result<Response, ApiError>> {
+        Box::pin(async move {
+            let unreachable =
+                |error| ApiError::new(50302, format!("The node at {url} does not respond: {error}"));
+            let trust = self.targets.first().map(|target| target.properties.clone()).unwrap_or_default();
+            request.headers_mut().remove(COOKIE);
+            let address =
+                format!("{url}{}", request.uri().path_and_query().map_or("/", |path| path.as_str()));
+            let mut response = crate::send(&address, &trust, request).await.map_err(unreachable)?;
+            response.headers_mut().remove(CONNECTION);
+            Ok(response)
+        })
     }
 }
 

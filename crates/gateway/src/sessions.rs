@@ -16,11 +16,10 @@ use base64::prelude::BASE64_URL_SAFE_NO_PAD;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use crate::logins::Proof;
 use crate::oidc::Grant;
-use crate::{ApiError, Gateway, Routes, lock, read_body};
+use crate::{ApiError, Gateway, Routes, lock, read_body, routes};
 
 const LIFETIME: Duration = Duration::from_secs(12 * 3600);
 const SESSIONS_MAX: usize = 10_000;

@@ -6,6 +6,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use client::boxed;
 use gateway::{Access, ApiError};
 use tokio::sync::{MappedMutexGuard, MutexGuard};
 use tokio::task::AbortHandle;
@@ -87,7 +88,7 @@ impl Instances {
         let instance = Arc::new(instance);
         let expiry =
             Arc::clone(self).expire(key.clone(), Arc::downgrade(&instance), limits.instance_idle_time);
-        all.insert(key, (instance, tokio::spawn(expiry).abort_handle()));
+        all.insert(key, (instance, tokio::spawn(boxed(expiry)).abort_handle()));
         Ok(())
     }
 

@@ -8,29 +8,32 @@ use client::messages::metadata_response::{
 };
 use client::messages::{MetadataRequest, MetadataResponse};
 use client::{AclOperation, Cluster, Error, ErrorCode, IsolationLevel, TopicPartition};
+use futures_util::future::BoxFuture;
 use gateway::ApiError;
 
 use crate::errors::{NO_LEADER, NO_PARTITION, NO_TOPIC, NOT_FOUND};
 
 /// Unlike `Cluster::refresh`, this keeps no copy of the answer. None stands for all topics.
-pub async fn metadata(
-    cluster: &Cluster,
-    topics: Option<&[&str]>,
+pub fn metadata<'a>(
+    cluster: &'a Cluster,
+    topics: Option<&'a [&'a str]>,
     with_operations: bool,
-) -> Result<MetadataResponse, ApiError> {
-    let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
-    let request = MetadataRequest {
-        topics: topics.map(|names| names.iter().map(topic).collect()),
-        allow_auto_topic_creation: false,
-        include_topic_authorized_operations: with_operations,
-        ..Default::default()
-    };
-    let mut response = cluster.any().await?.call(&request).await?;
-    Error::check(response.error_code, None)?;
-    response.brokers.sort_by_key(|broker| broker.node_id);
-    response.topics.sort_by(|a, b| name(a).cmp(name(b)));
-    response.topics.iter_mut().for_each(|topic| topic.partitions.sort_by_key(|one| one.partition_index));
-    Ok(response)
+) -> BoxFuture<'a, Result<MetadataResponse, ApiError>> {
+    Box::pin(async move {
+        let topic = |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
+        let request = MetadataRequest {
+            topics: topics.map(|names| names.iter().map(topic).collect()),
+            allow_auto_topic_creation: false,
+            include_topic_authorized_operations: with_operations,
+            ..Default::default()
+        };
+        let mut response = cluster.any().await?.call(&request).await?;
+        Error::check(response.error_code, None)?;
+        response.brokers.sort_by_key(|broker| broker.node_id);
+        response.topics.sort_by(|a, b| name(a).cmp(name(b)));
+        response.topics.iter_mut().for_each(|topic| topic.partitions.sort_by_key(|one| one.partition_index));
+        Ok(response)
+    })
 }
 
 pub async fn brokers(cluster: &Cluster) -> Result<Vec<Broker>, ApiError> {
@@ -112,36 +115,38 @@ pub fn operations(topic: &Topic) -> impl Iterator<Item = AclOperation> + use<> {
 
 /// The offsets of pairs of a partition and a time, `EARLIEST` or `LATEST`. An offset is -1 if no record is that new. A
 /// partition without a leader fails at once, where the client would wait for one.
-pub async fn offsets(
-    cluster: &Cluster,
-    topic: &Topic,
-    wanted: &[(i32, i64)],
+pub fn offsets<'a>(
+    cluster: &'a Cluster,
+    topic: &'a Topic,
+    wanted: &'a [(i32, i64)],
     isolation: IsolationLevel,
-) -> Result<BTreeMap<i32, i64>, ApiError> {
-    let name: std::sync::Arc<str> = name(topic).into();
-    let mut rows = Vec::new();
-    for &(index, time) in wanted {
-        if partition(topic, index)?.leader_id < 0 {
-            return Err(ApiError::new(
-                NO_LEADER,
-                format!("Partition {index} of topic {name} has no leader."),
-            ));
+) -> BoxFuture<'a, Result<BTreeMap<i32, i64>, ApiError>> {
+    Box::pin(async move {
+        let name: std::sync::Arc<str> = name(topic).into();
+        let mut rows = Vec::new();
+        for &(index, time) in wanted {
+            if partition(topic, index)?.leader_id < 0 {
+                return Err(ApiError::new(
+                    NO_LEADER,
+                    format!("Partition {index} of topic {name} has no leader."),
+                ));
+            }
+            rows.push((TopicPartition { topic: name.clone(), partition: index }, time));
         }
-        rows.push((TopicPartition { topic: name.clone(), partition: index }, time));
-    }
-    let mut tries = 0;
-    loop {
-        let listed = client::list_offsets(cluster, isolation, &rows).await.into_iter();
-        let offsets: Result<_, Error> =
-            listed.map(|(of, listed)| Ok((of.partition, listed?.offset))).collect();
-        match offsets {
-            // The cached leader was stale, or the new one is not ready.
-            Err(error) if error.code().is_some_and(ErrorCode::is_retriable) && tries < RETRIES => {}
-            offsets => return Ok(offsets?),
+        let mut tries = 0;
+        loop {
+            let listed = client::list_offsets(cluster, isolation, &rows).await.into_iter();
+            let offsets: Result<_, Error> =
+                listed.map(|(of, listed)| Ok((of.partition, listed?.offset))).collect();
+            match offsets {
+                // The cached leader was stale, or the new one is not ready.
+                Err(error) if error.code().is_some_and(ErrorCode::is_retriable) && tries < RETRIES => {}
+                offsets => return Ok(offsets?),
+            }
+            tokio::time::sleep(cluster.config().retry_backoff * tries).await;
+            tries += 1;
         }
-        tokio::time::sleep(cluster.config().retry_backoff * tries).await;
-        tries += 1;
-    }
+    })
 }
 
 /// How often a request is repeated while a leader or a coordinator moves. The backoffs add up to about five seconds.

@@ -6,8 +6,7 @@ pub mod quotas;
 pub mod tokens;
 pub mod users;
 
-use gateway::Routes;
-use utoipa_axum::routes;
+use gateway::{Routes, routes};
 
 pub fn routes() -> Routes {
     Routes::new()

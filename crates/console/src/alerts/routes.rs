@@ -6,10 +6,9 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use client::AclOperation;
-use gateway::{Access, ApiError, Body, Gateway, Params, Routes};
+use gateway::{Access, ApiError, Body, Gateway, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::current::InForce;
 use super::rules::{Finding, Rule};

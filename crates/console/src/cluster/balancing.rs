@@ -11,11 +11,10 @@ use axum::http::StatusCode;
 use balancer::state::Mode;
 use client::{Admin, ConfigChange, ConfigResource};
 use cluster_jobs::{Error, Job, Preview, Snapshot, StopSafety};
-use gateway::{Access, ApiError, Body, Routes};
+use gateway::{Access, ApiError, Body, Routes, routes};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Handle;
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::reassignment::planning;
 use super::watch;

@@ -10,10 +10,9 @@ use std::collections::BTreeMap;
 use axum::Json;
 use axum::extract::Path;
 use client::{DeadLetters, Str};
-use gateway::{Access, ApiError, Params, Routes};
+use gateway::{Access, ApiError, Params, Routes, routes};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use self::activity::Activity;
 use super::group::GroupPath;

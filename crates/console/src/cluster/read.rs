@@ -93,7 +93,12 @@ pub fn known<T: Default + PartialOrd>(value: T) -> Option<T> {
 
 /// The sum of the known values, or None if no value is known.
 pub fn sum(values: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
-    values.into_iter().flatten().reduce(i64::saturating_add)
+    let mut sum = None;
+    for value in values {
+        let Some(value) = value else { continue };
+        sum = Some(value.saturating_add(sum.unwrap_or(0)));
+    }
+    sum
 }
 
 /// Collects the values of each key.

@@ -10,10 +10,9 @@ use axum::Json;
 use client::messages::AlterPartitionReassignmentsRequest;
 use client::messages::alter_partition_reassignments_request::{ReassignablePartition, ReassignableTopic};
 use client::{Cluster, Error, ErrorCode, Str};
-use gateway::{Access, ApiError, Body, Params, Routes};
+use gateway::{Access, ApiError, Body, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::changes::{Outcomes, PartitionFailure, no_partition};
 use super::read::brokers::Brokers;

@@ -13,10 +13,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use axum::extract::Path;
 use client::Str;
-use gateway::{Access, ApiError, Params, Routes};
+use gateway::{Access, ApiError, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use self::application::{Application, Protocol};
 use self::figures::{Figures, InstanceRow, StoreRow, SubtopologyView, TaskRow};

@@ -5,7 +5,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use client::{Cluster, Error};
+use client::{Cluster, Error, boxed};
 use gateway::{Access, ApiError};
 use tokio::sync::watch::Sender;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -118,7 +118,7 @@ impl Watch {
                 state.wanted += 1;
             }
             if !std::mem::replace(&mut state.has_task, true) {
-                tokio::spawn(Arc::clone(self).run(cluster.clone()));
+                tokio::spawn(boxed(Arc::clone(self).run(cluster.clone())));
             }
             outcome = (state.needed, state.wanted, took < FIGURES_WAIT);
         });

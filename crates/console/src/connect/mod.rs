@@ -15,10 +15,9 @@ use std::sync::Arc;
 
 use axum::Json;
 use barnabas_schema_client::escape;
-use gateway::{Access, ApiError, ConnectUse, Routes, TargetConnect};
+use gateway::{Access, ApiError, ConnectUse, Routes, TargetConnect, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use crate::recent::Recent;
 pub use status::{Condition, Status, Statuses, statuses};

@@ -7,10 +7,9 @@ use std::sync::Arc;
 use axum::Json;
 use axum::extract::State;
 use client::AclOperation;
-use gateway::{Access, ApiError, Gateway, Params, Routes};
+use gateway::{Access, ApiError, Gateway, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::frame::Series;
 use super::store::{DAY, HOUR, WEEK};

@@ -4,29 +4,29 @@
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 
-use super::{Cell, Row};
+use super::{Cell, Table};
 
 /// Without this mark, Excel reads the file in the encoding of the system's language.
 const BYTE_ORDER_MARK: &str = "\u{feff}";
 const FORMULA_STARTS: [char; 8] = ['=', '+', '-', '@', '＝', '＋', '－', '＠'];
 
-pub(super) fn response<R: Row>(name: &str, rows: &[R]) -> Response {
+pub(super) fn response(name: &str, table: &dyn Table) -> Response {
     let headers = [
         (header::CONTENT_TYPE, "text/csv; charset=utf-8".to_owned()),
         (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.csv\"")),
     ];
-    match file(rows) {
+    match file(table) {
         Ok(bytes) => (headers, bytes).into_response(),
         Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, error.to_string()).into_response(),
     }
 }
 
-fn file<R: Row>(rows: &[R]) -> csv::Result<Vec<u8>> {
+fn file(table: &dyn Table) -> csv::Result<Vec<u8>> {
     let mut bytes = Vec::from(BYTE_ORDER_MARK);
     let mut writer = csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(&mut bytes);
-    writer.write_record(R::COLUMNS)?;
-    for row in rows {
-        writer.write_record(R::COLUMNS.iter().map(|column| match row.cell(column) {
+    writer.write_record(table.columns())?;
+    for row in 0..table.row_count() {
+        writer.write_record(table.columns().iter().map(|column| match table.cell(row, column) {
             Cell::Text(text) => inert(&text),
             other => other.text().into_owned(),
         }))?;
@@ -91,6 +91,6 @@ mod tests {
             Line { name: "=c", lag: None, replicas: vec![] },
         ];
         let expected = "\u{feff}name,lag,replicas\r\n\"a,\"\"b\"\"\",-1,1 2\r\n'=c,,\r\n";
-        assert_eq!(String::from_utf8(file(&rows).unwrap()).unwrap(), expected);
+        assert_eq!(String::from_utf8(file(&Vec::from(rows)).unwrap()).unwrap(), expected);
     }
 }

@@ -26,8 +26,7 @@ mod walk;
 mod with_schema;
 mod workers;
 
-use gateway::Routes;
-use utoipa_axum::routes;
+use gateway::{Routes, routes};
 
 pub fn routes() -> Routes {
     Routes::new()

@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::extract::Path;
 use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
-use client::{EARLIEST, LATEST, TopicMetadata};
+use client::{EARLIEST, LATEST, TopicMetadata, boxed};
 use gateway::{Access, ApiError, Params};
 use serde::Deserialize;
 use tokio::sync::mpsc;
@@ -226,14 +226,14 @@ pub async fn read_messages(
     };
     let (sender, mut pieces) = mpsc::channel(1);
     let running = reader.run(Sink::new(query.format, sender.clone()), topic.partitions.len(), unavailable);
-    tokio::spawn(async move {
+    tokio::spawn(boxed(async move {
         tokio::select! {
             () = running => {}
             error = access.revoked() => drop(sender.send(Err(error)).await),
             () = sender.closed() => {}
         }
         drop(seat);
-    });
+    }));
     let body = Body::from_stream(futures_util::stream::poll_fn(move |context| pieces.poll_recv(context)));
     Ok(response(&topic.name, query.format, body))
 }

@@ -9,12 +9,11 @@ mod versions;
 use std::sync::Arc;
 
 use barnabas_schema_client::{Error, Registry, escape};
-use gateway::{Access, ApiError, Routes};
+use gateway::{Access, ApiError, Routes, routes};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 use crate::recent::Recent;
 

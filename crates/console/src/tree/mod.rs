@@ -5,10 +5,9 @@
 
 mod sources;
 
-use gateway::{Access, ApiError, Params, Routes};
+use gateway::{Access, ApiError, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use crate::list::{Answer, List, ListQuery};
 use sources::Source;

@@ -19,7 +19,6 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use url::Url;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::provider::{Provider, failed};
 use super::settings::{ISSUER, REDIRECT_URL, SCOPE};
@@ -27,7 +26,7 @@ use super::tokens::check_id_token;
 use super::{Grant, SingleSignOn, excerpt, on_thread};
 use crate::logins::{Proof, claims};
 use crate::sessions::{LOGIN_BYTES_MAX, NextPage, find_cookie, random_text};
-use crate::{ApiError, Gateway, Routes, Target, read_body};
+use crate::{ApiError, Gateway, Routes, Target, read_body, routes};
 
 /// The time for the provider's pages, with a second factor or a new password.
 const ATTEMPT_SECONDS: u32 = 900;

@@ -12,10 +12,9 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use client::{AcknowledgeType, CoordinatorKind};
-use gateway::{Access, ApiError, Gateway, Routes};
+use gateway::{Access, ApiError, Gateway, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use crate::errors::UNPROCESSABLE;
 use crate::instances::{Instance, Instances, Member, name_is_taken, random_name};

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use client::{
     AcknowledgeType, AcknowledgementMode, AcquireMode, Cluster, Error, ErrorCode, ShareConsumer,
-    ShareConsumerConfig, ShareRecord, TopicPartition,
+    ShareConsumerConfig, ShareRecord, TopicPartition, boxed,
 };
 use gateway::ApiError;
 use serde::{Deserialize, Serialize};
@@ -142,7 +142,7 @@ impl Worker {
 
     pub async fn close(self) {
         // The task goes on if the request is dropped.
-        let _ = tokio::spawn(self.consumer.close()).await;
+        let _ = tokio::spawn(boxed(self.consumer.close())).await;
     }
 }
 

@@ -12,10 +12,9 @@ use axum::response::{IntoResponse, Response};
 use client::messages::metadata_response::MetadataResponseTopic;
 use client::{Cluster, EARLIEST, IsolationLevel, LATEST};
 use futures_util::stream;
-use gateway::{Access, ApiError, Params, Routes};
+use gateway::{Access, ApiError, Params, Routes, routes};
 use serde::Deserialize;
 use utoipa::IntoParams;
-use utoipa_axum::routes;
 
 use crate::errors::{BAD_REQUEST, TOO_MANY};
 use crate::request::Names;

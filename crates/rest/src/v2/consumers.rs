@@ -9,10 +9,9 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use client::{Cluster, ConsumerOptions, CoordinatorKind, GroupProtocol, Pattern, Properties};
-use gateway::{Access, ApiError, Gateway, Params, Routes};
+use gateway::{Access, ApiError, Gateway, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::media;
 use super::reader::{Reader, Reads, Source};

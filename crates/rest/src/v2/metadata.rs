@@ -5,10 +5,9 @@ use std::collections::BTreeMap;
 use axum::Json;
 use client::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use client::{EARLIEST, LATEST};
-use gateway::{Access, ApiError, Routes};
+use gateway::{Access, ApiError, Routes, routes};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use crate::lookup;
 use crate::request::Names;

@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use axum::http::StatusCode;
 use client::{Committed, Consumer, EARLIEST, LATEST, TopicPartition};
-use gateway::{ApiError, Routes};
+use gateway::{ApiError, Routes, routes};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use crate::errors::{ILLEGAL_STATE, UNPROCESSABLE};
 use crate::lookup;

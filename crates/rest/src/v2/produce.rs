@@ -8,11 +8,10 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use client::{Error, ProducerRecord};
-use gateway::{Access, ApiError, Routes};
+use gateway::{Access, ApiError, Routes, routes};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::media;
 use crate::errors::{

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use barnabas_schema_client::{Error, Lookups, Registry};
-use client::{Cluster, Committed, Consumer, ConsumerOptions, ConsumerRecord, Pattern, TopicPartition};
+use client::{Cluster, Committed, Consumer, ConsumerOptions, ConsumerRecord, Pattern, TopicPartition, boxed};
 use gateway::ApiError;
 use tokio::time::Instant;
 
@@ -154,7 +154,7 @@ impl Reader {
         let mut old = std::mem::replace(self, new);
         old.consumer();
         // The task goes on if the request is dropped.
-        let _ = tokio::spawn(old.consumer.close()).await;
+        let _ = tokio::spawn(boxed(old.consumer.close())).await;
     }
 
     /// A JSON array of the next records, as soon as there are any. Their keys and values have at most `bytes_max` bytes,

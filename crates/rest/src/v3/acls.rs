@@ -6,10 +6,9 @@ use axum::http::StatusCode;
 use axum::http::header::LOCATION;
 use axum::response::{IntoResponse, Response};
 use client::{Acl, AclFilter, AclOperation, AclPermission, PatternType, ResourcePattern, ResourceType};
-use gateway::{ApiError, Body, Params, Routes};
+use gateway::{ApiError, Body, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::list::{List, list};
 use super::resource::{Call, Head};

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use axum::Json;
 use axum::response::Response;
 use client::{EARLIEST, IsolationLevel, LATEST, TopicPartition};
-use gateway::{ApiError, Routes};
+use gateway::{ApiError, Routes, routes};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::consumer_groups::{group_id, group_place, named_partition};
 use super::list::{List, list};

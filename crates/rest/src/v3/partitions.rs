@@ -4,10 +4,9 @@ use axum::Json;
 use axum::response::Response;
 use client::messages::metadata_response::MetadataResponsePartition as Partition;
 use client::{EARLIEST, LATEST};
-use gateway::{ApiError, Params, Routes};
+use gateway::{ApiError, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::list::{List, list};
 use super::resource::{Call, Head, Link};

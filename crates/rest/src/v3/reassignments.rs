@@ -4,10 +4,9 @@ use axum::Json;
 use axum::response::Response;
 use client::Error;
 use client::messages::ListPartitionReassignmentsRequest;
-use gateway::{ApiError, Routes};
+use gateway::{ApiError, Routes, routes};
 use serde::Serialize;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::list::{List, list};
 use super::resource::{Call, Head, Link};

@@ -10,6 +10,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use barnabas_http::{Hangup, PANIC_MESSAGE, catch_panic};
 use bytes::Bytes;
+use client::boxed;
 use futures_util::{StreamExt, stream};
 use gateway::{Access, ApiError, BodyMemory};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
@@ -34,7 +35,7 @@ pub async fn run(destination: Destination, access: Access, body: Body) -> Result
     let (sender, groups) = mpsc::unbounded_channel();
     let mut answers = Answers::new(groups, &access.cluster_id, &destination.topic);
     let capacity = Arc::new(Semaphore::new(UNSENT_BYTES_MAX));
-    tokio::spawn(Hangup::current().scope(Intake { destination, sender, capacity }.run(access, body)));
+    tokio::spawn(boxed(Hangup::current().scope(Intake { destination, sender, capacity }.run(access, body))));
     let first = answers.next().await.ok_or_else(|| ApiError::new(BAD_PAYLOAD, "The body has no record."))?;
     let body = if answers.groups.is_closed() && answers.groups.is_empty() {
         Body::from(first)

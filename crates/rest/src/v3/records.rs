@@ -11,13 +11,12 @@ use barnabas_schema_client::SchemaId;
 use barnabas_schema_client::wire::{KEY_HEADER, VALUE_HEADER};
 use bytes::Bytes;
 use client::{Header, ProducerRecord, RecordMetadata};
-use gateway::{Access, ApiError, Routes};
+use gateway::{Access, ApiError, Routes, routes};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use time::OffsetDateTime;
 use time::format_description::well_known::Rfc3339;
 use utoipa::ToSchema;
-use utoipa_axum::routes;
 
 use super::record_stream;
 use super::untyped::{self, Meaning, Question};

@@ -15,11 +15,10 @@ use client::messages::create_topics_request::{
 };
 use client::messages::metadata_response::MetadataResponseTopic;
 use gateway::quoted::Quoted;
-use gateway::{ApiError, Body, Params, Routes};
+use gateway::{ApiError, Body, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use tokio::time::{sleep, timeout};
 use utoipa::{IntoParams, ToSchema};
-use utoipa_axum::routes;
 
 use super::configs::ConfigValue;
 use super::list::{List, list};

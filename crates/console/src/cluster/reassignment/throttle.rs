@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use client::messages::IncrementalAlterConfigsRequest;
 use client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use client::{Cluster, Error, Str};
+use client::{Cluster, Error, Str, boxed};
 use futures_util::future::join_all;
 use gateway::{Access, ApiError, Body};
 use serde::Deserialize;
@@ -104,7 +104,7 @@ pub async fn set(access: &Access, cluster: &Cluster, moves: &Moves, rate: i64) -
     let shared = access.shared::<Throttled>();
     let mut known = shared.0.lock().await;
     if known.is_none() {
-        tokio::spawn(remove_at_end(cluster.clone(), Arc::clone(&shared)));
+        tokio::spawn(boxed(remove_at_end(cluster.clone(), Arc::clone(&shared))));
     }
     let (known_topics, known_brokers) = known.get_or_insert_default();
     known_topics.extend(moves.keys().cloned());

@@ -3,8 +3,7 @@
 use axum::Json;
 use axum::http::StatusCode;
 use axum::response::Response;
-use gateway::{ApiError, Body, Routes};
-use utoipa_axum::routes;
+use gateway::{ApiError, Body, Routes, routes};
 
 use super::{AlterConfigBatchRequestData, ConfigData, UpdateConfigRequestData};
 use crate::v3::list::List;
