@@ -83,7 +83,10 @@ impl Health {
     /// Shows a warning in the status until an operator restarts the task, and logs it. It should name the cause and the remedy,
     /// and replaces an earlier warning with the same key. A changed text is logged at most once a minute.
     pub fn warn(&self, key: &str, message: impl Display) {
-        let text = self.shown(message);
+        self.add_warning(key, self.shown(message));
+    }
+
+    fn add_warning(&self, key: &str, text: String) {
         let now = Instant::now();
         let mut state = self.state();
         let has_space = state.warnings.len() < WARNINGS_MAX || state.warnings.contains_key(key);

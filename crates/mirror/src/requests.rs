@@ -141,7 +141,9 @@ pub async fn at_leaders<T: Clone, R>(
             Err(error) => complete(&asked, Err(error)),
         };
         let by_leader = find_leaders(cluster, &wanted, &mut results).await;
-        results.extend(join_all(by_leader.into_iter().map(ask)).await.into_iter().flatten());
+        for of_leader in join_all(by_leader.into_iter().map(ask)).await {
+            results.extend(of_leader);
+        }
         wanted.retain(
             |partition, _| matches!(results.get(partition), Some(Err(error)) if error.is_retriable()),
         );
@@ -159,7 +161,18 @@ pub async fn offsets_at_leaders(
     bound: Bound,
     retry_time: Duration,
 ) -> Results<i64> {
-    let wanted = partitions.into_iter().map(|partition| (partition, ())).collect();
+    let mut wanted = BTreeMap::new();
+    wanted.extend(partitions.into_iter().map(|partition| (partition, ())));
+    list_offsets(cluster, wanted, bound, retry_time).await
+}
+
+/// Not generic, so that `at_leaders` is compiled once for all lists of partitions.
+async fn list_offsets(
+    cluster: &Cluster,
+    wanted: BTreeMap<TopicPartition, ()>,
+    bound: Bound,
+    retry_time: Duration,
+) -> Results<i64> {
     at_leaders(cluster, wanted, retry_time, async |connection, asked| offsets(connection, asked, bound).await)
         .await
 }
@@ -222,13 +235,14 @@ fn named(topic: &str, partition: i32) -> TopicPartition {
 }
 
 pub fn complete<T, R>(asked: &Asked<T>, mut outcome: Result<Results<R>, Error>) -> Results<R> {
-    let result = |partition: &TopicPartition| {
+    let mut completed = Results::new();
+    for partition in asked.keys() {
         let lacking = || Err(Error::Malformed(format!("the response lacks {partition}")));
         let result = match &mut outcome {
             Ok(results) => results.remove(partition).unwrap_or_else(lacking),
             Err(error) => Err(error.clone()),
         };
-        (partition.clone(), result)
-    };
-    asked.keys().map(result).collect()
+        completed.insert(partition.clone(), result);
+    }
+    completed
 }

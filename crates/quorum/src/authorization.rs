@@ -285,7 +285,11 @@ impl RefusedParts {
                     all.results.extend(one.results);
                 }
                 (response, refused) => {
-                    unreachable!("the parts of a response have one type, not {response:?} and {refused:?}")
+                    unreachable!(
+                        "the parts of a response have one type, not {:?} and {:?}",
+                        response.api_key(),
+                        refused.api_key()
+                    )
                 }
             }
         }

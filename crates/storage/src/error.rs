@@ -66,15 +66,15 @@ pub(crate) trait AtPath<T> {
 
 impl<T> AtPath<T> for io::Result<T> {
     fn at_path(self, path: impl FnOnce() -> PathBuf) -> Result<T> {
-        self.map_err(|error| {
-            let path = path();
-            let exhausted =
-                [Errno::NOSPC, Errno::DQUOT, Errno::FBIG, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
-            match Errno::from_io_error(&error) {
-                Some(errno) if exhausted.contains(&errno) => Error::OutOfResources { path, error },
-                _ => Error::DirectoryFailed { path, error },
-            }
-        })
+        self.map_err(|error| classify(path(), error))
+    }
+}
+
+fn classify(path: PathBuf, error: std::io::Error) -> Error {
+    let exhausted = [Errno::NOSPC, Errno::DQUOT, Errno::FBIG, Errno::MFILE, Errno::NFILE, Errno::NOMEM];
+    match Errno::from_io_error(&error) {
+        Some(errno) if exhausted.contains(&errno) => Error::OutOfResources { path, error },
+        _ => Error::DirectoryFailed { path, error },
     }
 }
 

@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
+use std::pin::Pin;
 use std::sync::{Mutex, PoisonError};
 
 use client::{ClientKind, Cluster, ClusterOptions, Properties, ShareConsumer};
@@ -226,6 +227,11 @@ pub fn require_implicit_mode(properties: &mut Properties) {
 
 /// Runs a tool's asynchronous part on this thread.
 pub fn block_on<T>(future: impl Future<Output = Result<T, ToolExit>>) -> Result<T, ToolExit> {
+    block_on_any(Box::pin(future))
+}
+
+/// With a trait object, the runtime is not compiled again for each tool.
+fn block_on_any<T>(future: Pin<Box<dyn Future<Output = Result<T, ToolExit>> + '_>>) -> Result<T, ToolExit> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let runtime = runtime.map_err(|error| ToolExit::error(error.to_string()))?;
     let outcome = runtime.block_on(async {

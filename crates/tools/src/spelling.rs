@@ -2,11 +2,14 @@
 
 /// The known word that the user probably meant. Leading dashes and a value after `=` are not compared.
 pub fn closest<'a>(typed: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
+    closest_of(typed, &Vec::from_iter(known))
+}
+
+fn closest_of<'a>(typed: &str, known: &[&'a str]) -> Option<&'a str> {
     fn bare(word: &str) -> &str {
         word.split('=').next().unwrap_or(word).trim_start_matches('-')
     }
     let typed = bare(typed);
-    let known: Vec<&str> = known.into_iter().collect();
     let names = || known.iter().map(|word| bare(word));
     // Look for a name with the same letters first, because two swapped letters count as two edits, which is too many
     // for a short word to match.

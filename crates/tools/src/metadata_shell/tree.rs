@@ -19,7 +19,10 @@ pub enum Node {
 
 impl Node {
     fn directory(children: impl IntoIterator<Item = (String, Node)>) -> Node {
-        Node::Directory(children.into_iter().collect())
+        // `collect` would compile a sort for each caller.
+        let mut entries = BTreeMap::new();
+        entries.extend(children);
+        Node::Directory(entries)
     }
 
     fn with_names<const N: usize>(children: [(&str, Node); N]) -> Node {
