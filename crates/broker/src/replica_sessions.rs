@@ -154,7 +154,8 @@ impl Shard {
                 (false, true) => answered.push_back(id),
                 // Only the first read of a fetch records the follower's progress.
                 (false, false)
-                    if !conditions.is_first_read && self.has_stale_progress(turn, &id, &entry.item, conditions) =>
+                    if !conditions.is_first_read
+                        && self.has_stale_progress(turn, &id, &entry.item, conditions) =>
                 {
                     unread.push_back(id);
                 }
@@ -181,7 +182,9 @@ impl Shard {
     ) -> bool {
         let Some(partition) = self.partitions.get(id) else { return false };
         partition.replica.follower(NodeId(conditions.replica_id)).is_some_and(|known| {
-            known.log_end_offset.0 < item.fetch_offset || known.log_start_offset.0 < item.log_start_offset || partition.replica.awaits_fetch(known, turn.now.monotonic_us)
+            known.log_end_offset.0 < item.fetch_offset
+                || known.log_start_offset.0 < item.log_start_offset
+                || partition.replica.awaits_fetch(known, turn.now.monotonic_us)
         })
     }
 

@@ -169,7 +169,8 @@ impl Shard {
             } else if partition.propose_any_expansion(turn.now) {
                 // A controller that had refused a demoted follower may have been replaced, and no image says so.
                 self.request_alteration(id);
-            } else if partition.advance_high_watermark(turn.now) || partition.awaits_follower_fetch(turn.now) {
+            } else if partition.advance_high_watermark(turn.now) || partition.awaits_follower_fetch(turn.now)
+            {
                 // The high watermark can advance here even without an ISR change. A follower outside the ISR holds it
                 // back only for as long as that follower counts as recently caught up.
                 self.partitions.mark_changed(slot);
@@ -191,7 +192,8 @@ impl Shard {
             let id = partition.id;
             if partition.propose_any_expansion(turn.now) {
                 self.request_alteration(id);
-            } else if partition.advance_high_watermark(turn.now) || partition.awaits_follower_fetch(turn.now) {
+            } else if partition.advance_high_watermark(turn.now) || partition.awaits_follower_fetch(turn.now)
+            {
                 self.partitions.mark_changed(slot);
             }
         }
