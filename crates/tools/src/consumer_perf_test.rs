@@ -78,6 +78,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let thrown = |error: Error| ToolExit::error(java::thrown(&error));
     let cluster = connecting::logging_cluster(&properties).map_err(thrown)?;
     let config = ConsumerOptions::from_properties(&properties).map_err(thrown)?;
+    crate::unoptimized::warn();
     connecting::block_on(consume(cluster, config, settings))
 }
 
@@ -180,21 +181,21 @@ impl Totals {
         Totals { start, bytes: 0, records: 0, rebalance_ms: 0.0, rebalancing_since: Some(start), last }
     }
 
-    fn on_rebalances(&mut self, rebalances: &[Rebalance]) {
+    fn on_rebalances(&mut self, rebalances: &[Rebalance], now: Instant) {
         for rebalance in rebalances {
             match rebalance {
                 Rebalance::Assigned(_) => {
                     let since = self.rebalancing_since.take();
-                    self.rebalance_ms += since.map_or(0.0, |since| whole_millis(since.elapsed()));
+                    self.rebalance_ms += since.map_or(0.0, |since| whole_millis(now - since));
                 }
-                Rebalance::Revoked(_) | Rebalance::Lost(_) => self.rebalancing_since = Some(Instant::now()),
+                Rebalance::Revoked(_) | Rebalance::Lost(_) => self.rebalancing_since = Some(now),
             }
         }
     }
 
     /// Formats the columns of one output line, which reports the records that were read after `since`.
-    fn columns(&self, since: Reported) -> String {
-        let elapsed = whole_millis(since.at.elapsed());
+    fn columns(&self, since: Reported, now: Instant) -> String {
+        let elapsed = whole_millis(now - since.at);
         let (megabytes, before) = (mebibytes(self.bytes), mebibytes(since.bytes));
         let records = (self.records - since.records) as f64;
         let rebalance = self.rebalance_ms - since.rebalance_ms;
@@ -210,9 +211,9 @@ impl Totals {
         )
     }
 
-    fn mark_reported(&mut self) {
+    fn mark_reported(&mut self, now: Instant) {
         let (bytes, records, rebalance_ms) = (self.bytes, self.records, self.rebalance_ms);
-        self.last = Reported { at: Instant::now(), bytes, records, rebalance_ms };
+        self.last = Reported { at: now, bytes, records, rebalance_ms };
     }
 }
 
@@ -242,7 +243,7 @@ async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) 
     read(&mut consumer, &settings, &mut progress).await?;
     let whole = Reported { at: progress.start, bytes: 0, records: 0, rebalance_ms: 0.0 };
     if !settings.detailed {
-        let columns = progress.columns(whole);
+        let columns = progress.columns(whole, Instant::now());
         let date = |ms| dates::format(ms, &settings.date_format);
         say!("{}, {}, {columns}", date(start_ms), date(dates::now_ms()));
     }
@@ -283,7 +284,7 @@ async fn read(consumer: &mut Consumer, settings: &Settings, progress: &mut Total
         let records = consumer.poll(Duration::from_millis(100)).await;
         let records = records.map_err(|error| ToolExit::error(java::thrown(&error)))?;
         let rebalances = consumer.take_rebalances();
-        progress.on_rebalances(&rebalances);
+        progress.on_rebalances(&rebalances, Instant::now());
         if !rebalances.is_empty() && progress.records == 0 {
             // The timeout for the first record starts when partitions are assigned, as in Kafka's tool.
             last_record = Instant::now();
@@ -297,9 +298,9 @@ async fn read(consumer: &mut Consumer, settings: &Settings, progress: &mut Total
             last_record = Instant::now();
         }
         if settings.detailed && progress.last.at.elapsed() >= settings.interval {
-            let columns = progress.columns(progress.last);
+            let columns = progress.columns(progress.last, Instant::now());
             say!("{}, 0, {columns}", dates::format(dates::now_ms(), &settings.date_format));
-            progress.mark_reported();
+            progress.mark_reported(Instant::now());
         }
     }
     Ok(())
@@ -309,22 +310,21 @@ async fn read(consumer: &mut Consumer, settings: &Settings, progress: &mut Total
 mod tests {
     use super::*;
 
-    #[tokio::test(start_paused = true)]
-    async fn progress_lines_have_the_columns_of_kafka() {
+    #[test]
+    fn progress_lines_have_the_columns_of_kafka() {
         let mut progress = Totals::new();
-        tokio::time::advance(Duration::from_millis(400)).await;
-        progress.on_rebalances(&[Rebalance::Assigned(Vec::new())]);
-        tokio::time::advance(Duration::from_millis(1600)).await;
+        let start = progress.start;
+        let after = |ms| start + Duration::from_millis(ms);
+        progress.on_rebalances(&[Rebalance::Assigned(Vec::new())], after(400));
         progress.records = 1000;
         progress.bytes = 1 << 20;
         let whole = Reported { at: progress.start, bytes: 0, records: 0, rebalance_ms: 0.0 };
         let columns = "1.0000, 0.5000, 1000, 500.0000, 400, 1600, 0.6250, 625.0000";
-        assert_eq!(progress.columns(whole), columns);
-        progress.mark_reported();
-        tokio::time::advance(Duration::from_millis(1000)).await;
+        assert_eq!(progress.columns(whole, after(2000)), columns);
+        progress.mark_reported(after(2000));
         progress.records = 1500;
         assert_eq!(
-            progress.columns(progress.last),
+            progress.columns(progress.last, after(3000)),
             "1.0000, 0.0000, 1500, 500.0000, 0, 1000, 0.0000, 500.0000"
         );
     }

@@ -108,6 +108,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let cluster = connecting::logging_cluster(&properties).map_err(failed)?;
     let reading = ConsumerOptions::from_properties(&reading).map_err(failed)?;
     let writing = client::ProducerConfig::from_properties(&writing).map_err(failed)?;
+    crate::unoptimized::warn();
     connecting::block_on(async move {
         // Producer and consumer have separate connections, as in two applications. Otherwise a long fetch would delay a
         // produce request.

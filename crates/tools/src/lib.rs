@@ -71,6 +71,7 @@ mod tool_exit;
 mod topics;
 mod transactions;
 mod units;
+mod unoptimized;
 mod users;
 mod uuid;
 mod verifiable_consumer;

@@ -131,6 +131,7 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
         print_metrics: arguments.has("--print-metrics"),
         transaction_duration,
     };
+    crate::unoptimized::warn();
     connecting::block_on(async {
         send_all(&properties, payloads, settings).await.map_err(thrown)?.print_results();
         Ok(())

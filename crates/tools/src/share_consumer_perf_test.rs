@@ -115,6 +115,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         properties.insert("client.id".to_owned(), id.clone());
         consumers.push(connecting::share_consumer(&properties, topic).map_err(thrown)?);
     }
+    crate::unoptimized::warn();
     let start = Progress { at_ms: dates::now_ms(), bytes: 0, records: 0 };
     let results = read_on_threads(consumers, &settings, start)?;
     report(&ids, &results, start, &settings, parsed.has("show-consumer-stats"));

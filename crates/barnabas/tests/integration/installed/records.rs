@@ -132,7 +132,13 @@ fn consume_selects_by_count_and_time_and_follows() {
     run(&user, 0, "barnabas topics create u", "");
     let load = "--num-records 3 --payload-monotonic --throughput 20 --transactional-id x --transaction-duration-ms 1";
     let servers = "$(barnabas profiles show p | cut -d= -f2)";
-    run(&user, 0, &format!("barnabas producer-perf-test --topic u {load} --bootstrap-server {servers}"), "");
+    let note = if cfg!(debug_assertions) { "This build is unoptimized" } else { "" };
+    run(
+        &user,
+        0,
+        &format!("barnabas producer-perf-test --topic u {load} --bootstrap-server {servers}"),
+        note,
+    );
     wait_until(|| run(&user, 0, "barnabas consume u --last 2", "") == "1\n2\n");
     node.stop();
 }
