@@ -1,5 +1,6 @@
 """Lists the functions that a node runs until it is idle, for crates/barnabas/build.rs. It needs valgrind and binutils.
-Build the binary with `cargo build --profile dist`: the static one of the packages would add the C library's functions.
+Build the binary with `cargo build -p barnabas --profile dist`:
+the static one of the packages would add the C library's functions.
 
 Example: python3 bench/instructions/startup.py target/dist/barnabas >crates/barnabas/startup-functions.txt
 """

@@ -1,4 +1,5 @@
-//! Has the linker lay the binary out so that a process touches less of it.
+//! Refuses other systems than Linux, chooses the allocator, and has the linker lay the binary out so that a process
+//! touches less of it.
 
 use std::path::Path;
 use std::process::Command;
@@ -10,6 +11,18 @@ const STARTUP_FUNCTIONS: &str = include_str!("startup-functions.txt");
 
 fn main() -> io::Result<()> {
     println!("cargo::rerun-if-changed=build.rs");
+    if variable("CARGO_CFG_TARGET_OS") != "linux" {
+        println!(
+            "cargo::error=Barnabas runs only on Linux. Build it in WSL 2 on Windows, or in a Linux container or \
+             virtual machine on macOS."
+        );
+        return Ok(());
+    }
+    // `.cargo/jemalloc.sh` reads the same variable. Unlike `cfg(debug_assertions)`, it does not follow `RUSTFLAGS`.
+    println!("cargo::rustc-check-cfg=cfg(jemalloc)");
+    if env::var_os("CARGO_CFG_DEBUG_ASSERTIONS").is_none() {
+        println!("cargo::rustc-cfg=jemalloc");
+    }
     let target = variable("TARGET");
     // In a cross build, this machine's C library and linker say nothing about the target's.
     if variable("HOST") != target || target != "x86_64-unknown-linux-gnu" || has_own_linker() {

@@ -37,14 +37,14 @@ mod streams_demo;
 mod temporary;
 mod zookeeper;
 
-#[cfg(not(debug_assertions))]
+#[cfg(jemalloc)]
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 /// The jemalloc settings. Large request buffers are reused just like small ones, instead of being returned to the
 /// operating system and faulted in again for every request. A background thread, which otherwise sleeps, returns memory
 /// that has been unused for two seconds.
-#[cfg(not(debug_assertions))]
+#[cfg(jemalloc)]
 #[unsafe(export_name = "_rjem_malloc_conf")]
 static ALLOCATOR_SETTINGS: AllocatorSettings = AllocatorSettings(
     c"oversize_threshold:0,background_thread:true,max_background_threads:1,dirty_decay_ms:2000,muzzy_decay_ms:0"
@@ -52,12 +52,12 @@ static ALLOCATOR_SETTINGS: AllocatorSettings = AllocatorSettings(
 );
 
 /// A pointer to jemalloc's option string, which jemalloc reads as a `const char *`.
-#[cfg(not(debug_assertions))]
+#[cfg(jemalloc)]
 #[repr(transparent)]
 struct AllocatorSettings(*const std::ffi::c_char);
 
 // The pointer refers to a constant, so all threads may read it.
-#[cfg(not(debug_assertions))]
+#[cfg(jemalloc)]
 unsafe impl Sync for AllocatorSettings {}
 
 fn main() -> ExitCode {
@@ -75,7 +75,7 @@ fn main() -> ExitCode {
     } else {
         arguments.remove(0);
         move_profile_to_end(&mut arguments);
-        // If no command is given, as with a plain `cargo run --release`, default to `server`.
+        // If no command is given, as with a plain `cargo run`, default to `server`.
         if arguments.first().is_none_or(|first| names::is_server_flag(&first.to_string_lossy())) {
             arguments.insert(0, "server".into());
         }

@@ -41,7 +41,9 @@ fn mutated(text: &str, random: &mut Random) -> String {
 }
 
 fn calendar(random: &mut Random) -> Calendar {
-    Calendar::new(pick::<&str>(&["UTC", "America/New_York", "+14"], random), random.one_in(2)).unwrap()
+    let has_tzdata = !jiff::tz::db().is_definitively_empty();
+    let new_york = if has_tzdata { "America/New_York" } else { "-05" };
+    Calendar::new(pick::<&str>(&["UTC", new_york, "+14"], random), random.one_in(2)).unwrap()
 }
 
 fn number(random: &mut Random) -> i64 {

@@ -14,6 +14,10 @@ use clap::Parser;
 use simulator::coverage::Coverage;
 use simulator::{Options, Report, run};
 
+/// Seeds run about a tenth faster than with the C library's allocator. jemalloc would take minutes to build.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 #[derive(Parser)]
 #[command(
     name = "simulator",

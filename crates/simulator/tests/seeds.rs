@@ -3,6 +3,7 @@
 use simulator::{Options, run};
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "takes minutes without optimization: `cargo xtask test` runs it")]
 fn the_same_seed_gives_the_same_trace() {
     for (seed, nodes) in [(3, None), (17, None), (17, Some(3)), (5, Some(3))] {
         let of = |seed| run(Options { nodes, ..options(seed) });
@@ -33,6 +34,7 @@ fn a_streams_application_counts_each_input_once() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "takes minutes without optimization: `cargo xtask test` runs it")]
 fn the_same_seed_gives_the_same_trace_with_a_mirror() {
     let of = |seed, keeps_log| run(Options { runs_mirror: true, keeps_log, ..options(seed) });
     let one = of(1, false);
@@ -54,6 +56,7 @@ fn a_mirror_fills_the_gap_that_a_power_loss_has_left() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "takes minutes without optimization: `cargo xtask test` runs it")]
 fn seeds_that_once_found_a_bug_pass() {
     for (seed, what) in FOUND {
         let report = run(options(*seed));
@@ -63,6 +66,7 @@ fn seeds_that_once_found_a_bug_pass() {
 
 /// Seeds of three nodes that once found a bug.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "takes minutes without optimization: `cargo xtask test` runs it")]
 fn seeds_of_three_nodes_that_once_found_a_bug_pass() {
     for (seed, what) in FOUND_AMONG_THREE {
         let report = run(Options { nodes: Some(3), ..options(*seed) });

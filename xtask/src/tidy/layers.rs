@@ -301,6 +301,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "schema-registry",
             "connect",
             "barnabas-schema-client",
+            "barnabas-serdes",
         ],
     ),
     // Only tests use this crate, so it is in no other row.

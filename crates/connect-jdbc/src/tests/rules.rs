@@ -15,8 +15,11 @@ fn times_are_read_as_java_reads_them() {
     assert_eq!(instant("UTC", true, "0001-01-01"), Some(-719_164 * DAY));
     assert_eq!(instant("UTC", false, "0001-12-31 BC"), instant("Z", false, "0000-12-31T00:00Z"));
     assert_eq!(instant("UTC-01:30", false, "1970-01-01 00:00:00.25"), Some(5400 * SECOND + 250_000));
-    assert_eq!(instant("Europe/Berlin", false, "2024-10-27 02:30:00"), Some(1_729_989_000 * SECOND));
-    assert_eq!(instant("Europe/Berlin", false, "2024-10-27 02:30:00+01"), Some(1_729_992_600 * SECOND));
+    // Named zones need the package tzdata.
+    if !jiff::tz::db().is_definitively_empty() {
+        assert_eq!(instant("Europe/Berlin", false, "2024-10-27 02:30:00"), Some(1_729_989_000 * SECOND));
+        assert_eq!(instant("Europe/Berlin", false, "2024-10-27 02:30:00+01"), Some(1_729_992_600 * SECOND));
+    }
     assert_eq!(instant("UTC", false, "2024-00-01"), None);
 }
 

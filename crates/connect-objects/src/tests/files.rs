@@ -39,6 +39,8 @@ fn partitioners_give_confluents_names() {
     let nested = object(&[("at", "2020-02-29T01:02:03+02:00".into())]).value;
     let log =
         [record(object(&[("a", "../x/y".into()), ("b", 7i64.into()), ("in", nested)]), 1_735_602_000_000)];
+    let has_tzdata = !jiff::tz::db().is_definitively_empty();
+    let india = if has_tzdata { "Asia/Kolkata" } else { "+05:30" };
     let timed = "partitioner.class=TimeBasedPartitioner partition.duration.ms=900000";
     for (keys, name) in [
         ("", "partition=0/t+0+0000000000.json"),
@@ -52,7 +54,7 @@ fn partitioners_give_confluents_names() {
         ),
         ("partitioner.class=HourlyPartitioner", "year=2024/month=12/day=30/hour=23/t+0+0000000000.json"),
         (
-            "partitioner.class=DailyPartitioner timezone=Asia/Kolkata",
+            &format!("partitioner.class=DailyPartitioner timezone={india}"),
             "year=2024/month=12/day=31/t+0+0000000000.json",
         ),
         (

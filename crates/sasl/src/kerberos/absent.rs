@@ -14,7 +14,8 @@ pub(crate) struct Initiating(Infallible);
 fn refusal(keys: &str) -> Error {
     Error::Config(format!(
         "This build does not have the SASL mechanism GSSAPI (Kerberos). Set {keys} to \
-         PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or build with `cargo build --release --features gssapi`"
+         PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER, or build with \
+         `cargo build --release -p barnabas --features gssapi`"
     ))
 }
 
