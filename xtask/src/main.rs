@@ -8,6 +8,7 @@ mod ci;
 mod codegen;
 mod full;
 mod fuzz;
+mod growth;
 mod interop;
 mod manual;
 mod old_names;
@@ -68,6 +69,8 @@ enum Command {
     Manual,
     /// Generate the protocol messages from their schemas
     Codegen(codegen::Codegen),
+    /// Check that the build has not grown: its dependencies and its generated code
+    Growth(growth::Growth),
     /// Compare the API of the public libraries with the last release
     #[command(hide = true)]
     Api(api::Api),
@@ -104,6 +107,7 @@ fn run() -> Result<()> {
         Command::Package(package) => package.run(),
         Command::Manual => manual::run(),
         Command::Codegen(codegen) => codegen.run(),
+        Command::Growth(growth) => growth.run(),
         Command::Api(api) => api.run(),
         Command::LintPython => tidy::python::run(),
         Command::Tidy => tidy::run(),

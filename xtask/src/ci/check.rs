@@ -21,7 +21,9 @@ pub struct Check {
 
 impl Check {
     pub fn run(self) -> Result<()> {
-        let runner = Runner::default();
+        let mut runner = Runner::default();
+        // The same few crates are checked again and again.
+        runner.set_variable("CARGO_INCREMENTAL", std::env::var_os("CARGO_INCREMENTAL").unwrap_or("1".into()));
         let changes = match self.packages.is_empty() {
             true => changed::since(&self.since)?,
             false => changed::Changes { packages: self.packages.into_iter().collect(), others: Vec::new() },

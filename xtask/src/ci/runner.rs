@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use rustix::process::{Signal, set_parent_process_death_signal, setpriority_process};
 
-use crate::support::shell::{cargo_program, root, workspace_variables};
+use crate::support::shell::{cargo_program, root};
 
 const NICE_MAX: i32 = 19;
 
@@ -34,11 +34,6 @@ pub struct Runner {
 }
 
 impl Runner {
-    /// A runner for builds of the whole workspace.
-    pub fn for_workspace() -> Runner {
-        Runner { variables: workspace_variables().into(), ..Runner::default() }
-    }
-
     /// A runner that keeps its commands' output in a file with this name.
     pub fn named(name: &str, priority: Priority) -> Result<Runner> {
         match priority {
@@ -50,15 +45,15 @@ impl Runner {
     fn in_background(name: &str, priority: Priority) -> Result<Runner> {
         let log = create_log(name)?;
         println!("==> {name} runs in the background, with its output in {}", log.display());
-        Ok(Runner { log: Some(log), priority, ..Runner::for_workspace() })
+        Ok(Runner { log: Some(log), priority, ..Runner::default() })
     }
 
     /// A runner that prints its commands' output, and also keeps it unless they need the terminal for their progress.
     fn in_foreground(name: &str) -> Result<Runner> {
         if std::io::stdout().is_terminal() {
-            return Ok(Runner::for_workspace());
+            return Ok(Runner::default());
         }
-        Ok(Runner { log: Some(create_log(name)?), ..Runner::for_workspace() })
+        Ok(Runner { log: Some(create_log(name)?), ..Runner::default() })
     }
 
     pub fn set_variable(&mut self, name: &'static str, value: impl Into<OsString>) {

@@ -10,8 +10,6 @@ use super::report::{self, Outcome, Row};
 use super::runner::{Priority, Runner, in_parallel};
 use super::stages::{Need, Phase, STAGES, Stage};
 
-const TOO_LATE: &str = "no time left on this machine: run it with --stage";
-
 #[derive(Args)]
 #[command(after_help = "Examples:
   cargo xtask ci
@@ -29,9 +27,7 @@ fn stage_names() -> PossibleValuesParser {
 impl Ci {
     pub fn run(self) -> Result<()> {
         let start = Instant::now();
-        // A stage that was asked for by name has to run, however late.
-        let mut provided =
-            Provided { needs: Vec::new(), timed_from: self.stages.is_empty().then_some(start) };
+        let mut provided = Provided { needs: Vec::new() };
         let mut rows = self.run_in_turn(Phase::Alone, &mut provided);
         let is_only_filling = STAGES
             .iter()
@@ -114,8 +110,6 @@ fn run_beside(
 /// What has been installed or built in this run.
 struct Provided {
     needs: Vec<Need>,
-    /// The time from which `Need::StartBy` counts, if it applies.
-    timed_from: Option<Instant>,
 }
 
 impl Provided {
@@ -125,7 +119,7 @@ impl Provided {
             Some(obstacle) => Err(Outcome::Skipped(obstacle)),
             None => self.runner(stage, priority).map_err(|error| failure(stage, &error)),
         };
-        Job { stage, runner, preparation: start.elapsed(), timed_from: self.timed_from }
+        Job { stage, runner, preparation: start.elapsed() }
     }
 
     fn runner(&mut self, stage: &Stage, priority: Priority) -> Result<Runner> {
@@ -146,21 +140,12 @@ struct Job {
     stage: &'static Stage,
     runner: Result<Runner, Outcome>,
     preparation: Duration,
-    timed_from: Option<Instant>,
 }
 
 impl Job {
-    fn is_late(&self) -> bool {
-        let Some(elapsed) = self.timed_from.map(|start| start.elapsed()) else { return false };
-        let is_missed =
-            |need: &Need| matches!(need, Need::StartBy(minute) if elapsed >= Duration::from_mins(*minute));
-        self.stage.needs.iter().any(is_missed)
-    }
-
     fn run(&self) -> Row {
         let start = Instant::now();
         let outcome = match &self.runner {
-            Ok(_) if self.is_late() => Outcome::Skipped(TOO_LATE),
             Ok(runner) => match self.stage.commands.iter().try_for_each(|line| runner.run(line)) {
                 Ok(()) => Outcome::Passed,
                 Err(error) => failure(self.stage, &error),
@@ -175,25 +160,4 @@ impl Job {
 fn failure(stage: &Stage, error: &anyhow::Error) -> Outcome {
     eprintln!("==> stage {} failed: {error:#}", stage.name);
     Outcome::Failed(format!("{error:#}"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_late_stage_of_a_whole_run_is_skipped() {
-        let outcome = |needs: &'static [Need], timed_from| {
-            let stage = Stage { name: "fails", about: "", phase: Phase::Last, needs, commands: &["false"] };
-            let runner = Ok(Runner::default());
-            Job { stage: Box::leak(Box::new(stage)), runner, preparation: Duration::ZERO, timed_from }
-                .run()
-                .outcome
-        };
-        let start = Some(Instant::now());
-        assert!(matches!(outcome(&[Need::StartBy(0)], start), Outcome::Skipped(TOO_LATE)));
-        assert!(matches!(outcome(&[Need::StartBy(0)], None), Outcome::Failed(_)));
-        assert!(matches!(outcome(&[Need::StartBy(10)], start), Outcome::Failed(_)));
-        assert!(matches!(outcome(&[], start), Outcome::Failed(_)));
-    }
 }

@@ -2,7 +2,7 @@
 
 use std::ffi::OsString;
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Result;
@@ -24,7 +24,7 @@ pub enum Phase {
     Computes,
     /// Mostly waits for other programs.
     Waits,
-    /// Has timeouts that a compiler beside it would break, or is the first to be left out.
+    /// Has timeouts that a compiler beside it would break.
     Last,
 }
 
@@ -41,8 +41,6 @@ pub struct Stage {
 pub enum Need {
     Root,
     X86_64,
-    /// A whole run skips the stage if it cannot begin by this minute, so that a slow machine ends within 90 minutes.
-    StartBy(u64),
     /// `barnabas` as the tests have built it, with a clock that `chaos` can shift.
     Binary,
     Simulator,
@@ -51,9 +49,11 @@ pub enum Need {
     Java,
     Node,
     Python,
+    /// Without the database, the tests of named time zones use fixed offsets.
+    TimeZones,
 }
 
-use Need::{Binary, CargoDeny, Go, Java, Node, Python, Root, Simulator, StartBy, X86_64};
+use Need::{Binary, CargoDeny, Go, Java, Node, Python, Root, Simulator, TimeZones, X86_64};
 
 pub const STAGES: &[Stage] = &[
     Stage {
@@ -65,9 +65,9 @@ pub const STAGES: &[Stage] = &[
     },
     Stage {
         name: "test",
-        about: "the README's test command",
+        about: "the README's test command, and hundreds of simulator seeds",
         phase: Phase::First,
-        needs: &[],
+        needs: &[TimeZones],
         commands: &["xtask test"],
     },
     Stage {
@@ -94,14 +94,14 @@ pub const STAGES: &[Stage] = &[
         name: "docs",
         about: "the manual's site, and rustdoc of the public libraries, without warnings",
         phase: Phase::Computes,
-        needs: &[Node, StartBy(72)],
+        needs: &[Node],
         commands: &["xtask manual", DOCS],
     },
     Stage {
         name: "features",
         about: "the binary and the libraries without their default features",
         phase: Phase::Computes,
-        needs: &[StartBy(75)],
+        needs: &[],
         commands: &[FEATURES],
     },
     Stage {
@@ -110,6 +110,13 @@ pub const STAGES: &[Stage] = &[
         phase: Phase::Computes,
         needs: &[],
         commands: &["xtask api"],
+    },
+    Stage {
+        name: "growth",
+        about: "the dependencies and the generated code have not grown, and the tests reuse the binary's build",
+        phase: Phase::Computes,
+        needs: &[Binary],
+        commands: &["xtask growth"],
     },
     Stage {
         name: "deny",
@@ -139,7 +146,7 @@ pub const STAGES: &[Stage] = &[
         name: "more-seeds",
         about: "the seeds that follow those of the stages test and seeds",
         phase: Phase::Fills,
-        needs: &[Simulator, StartBy(40)],
+        needs: &[Simulator],
         commands: &[
             "target/sim/simulator --nodes 1 --first 301 --seeds 450",
             "target/sim/simulator --nodes 3 --first 251 --seeds 450",
@@ -205,14 +212,14 @@ pub const STAGES: &[Stage] = &[
         name: "console",
         about: "the console's pages in Chromium",
         phase: Phase::Last,
-        needs: &[Node, Binary, StartBy(80)],
+        needs: &[Node, Binary],
         commands: &["xtask interop pages"],
     },
     Stage {
         name: "library",
         about: "the examples of the Rust client, in a project of their own",
         phase: Phase::Last,
-        needs: &[Binary, StartBy(82)],
+        needs: &[Binary],
         commands: &["xtask interop library --quick"],
     },
 ];
@@ -233,9 +240,7 @@ const DOCS: &str = concat!(
      --features barnabas-serdes/streams,barnabas-streams/http ",
     public_packages!()
 );
-/// The example makes Cargo choose the features of `cargo test --workspace`, so it builds no dependency again.
-const BUILD: &str =
-    "cargo build --workspace --bin barnabas --example metadata_node --features barnabas/test-clock";
+const BUILD: &str = "cargo build --package barnabas --features test-clock";
 
 impl Need {
     /// Why this machine cannot meet the need.
@@ -250,14 +255,16 @@ impl Need {
     /// Installs or builds what is missing.
     pub fn provide(self) -> Result<()> {
         match self {
-            Root | X86_64 | StartBy(_) => Ok(()),
+            Root | X86_64 => Ok(()),
             Binary => build_binary().map(drop),
-            Simulator => Runner::for_workspace().run("cargo build --profile sim --package simulator"),
+            Simulator => Runner::default().run("cargo build --profile sim --package simulator"),
             CargoDeny => install_cargo_deny(),
             Go => install::package("go", "golang-go"),
             Java => install::packages(&[("javac", "default-jdk-headless"), ("mvn", "maven")]),
             Node => install::packages(&[("node", "nodejs"), ("npm", "npm")]),
             Python => install_python(),
+            TimeZones if Path::new("/usr/share/zoneinfo/UTC").exists() => Ok(()),
+            TimeZones => install::with_apt(&["tzdata"]),
         }
     }
 
@@ -274,7 +281,7 @@ impl Need {
 
 /// Returns the path of the debug binary.
 pub fn build_binary() -> Result<PathBuf> {
-    Runner::for_workspace().run(BUILD)?;
+    Runner::default().run(BUILD)?;
     // A copy, because later builds with other features replace Cargo's file.
     let copy = runner::directory()?.join("barnabas");
     fs::copy(root().join("target/debug/barnabas"), &copy)?;

@@ -1,13 +1,13 @@
-//! `cargo xtask test`: all Rust tests and a batch of simulator seeds. It needs only Rust and a C compiler.
+//! `cargo xtask test`: `cargo test`, and hundreds of seeds in the optimized simulator. It needs only Rust and a C compiler.
 
 use anyhow::Result;
 use clap::Args;
 
 use super::runner::{Priority, Runner, in_parallel};
 
-/// The tests that are left out run many seeds, which takes minutes without optimization. `SIMULATOR_TESTS` runs them.
-const TESTS: &str = "cargo test --workspace --no-fail-fast -- \
-                     --skip the_same_seed_gives_the_same_trace --skip that_once_found_a_bug_pass";
+/// The README's command, and the tests of this tool, which it leaves out.
+const TESTS: [&str; 2] = ["cargo test --no-fail-fast", "cargo test --package xtask"];
+/// Includes the tests that an unoptimized build ignores.
 const SIMULATOR_TESTS: &str = "cargo test --profile sim --package simulator --test seeds";
 /// The stage `more-seeds` of CI continues where these end.
 const SEEDS: [&str; 2] = ["xtask sim --nodes 1 --seeds 300", "xtask sim --nodes 3 --seeds 250"];
@@ -21,11 +21,11 @@ pub struct Test {
 
 impl Test {
     pub fn run(self) -> Result<()> {
-        let runner = Runner::for_workspace();
+        let runner = Runner::default();
         // Alone, the simulator's build would use one processor for its last minutes.
         let (simulator_built, tests_built) = in_parallel(
             || runner.run(&format!("{SIMULATOR_TESTS} --no-run")),
-            || runner.run("cargo test --workspace --no-run"),
+            || TESTS.iter().try_for_each(|line| runner.run(&format!("{line} --no-run"))),
         );
         tests_built?;
         simulator_built?;
@@ -36,7 +36,11 @@ impl Test {
         let background = Runner::named("simulator", Priority::Low)?;
         let (simulated, tested) = in_parallel(
             || std::iter::once(SIMULATOR_TESTS).chain(SEEDS).try_for_each(|line| background.run(line)),
-            || runner.run(TESTS).inspect(|()| println!("==> waiting for the simulator")),
+            || {
+                let outcomes = TESTS.map(|line| runner.run(line));
+                println!("==> waiting for the simulator");
+                outcomes.into_iter().collect::<Result<()>>()
+            },
         );
         background.print_log()?;
         tested?;

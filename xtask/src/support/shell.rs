@@ -1,23 +1,15 @@
 //! Runs other programs in the workspace's root folder. Their output goes to the terminal.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 
-/// The arguments that build an example. With them Cargo chooses the features that `cargo test --workspace` has, so it
+/// The arguments that build an example. With them Cargo chooses the features that `cargo test` has, so it
 /// builds no dependency a second time.
 pub fn build_as_tests(example: &str) -> [&str; 4] {
     ["build", "--workspace", "--example", example]
-}
-
-/// For builds of the whole workspace. Unless the environment asks for them, these have neither debug info nor incremental
-/// caches, which would take minutes and many GiB.
-pub fn workspace_variables() -> [(&'static str, OsString); 2] {
-    ["CARGO_INCREMENTAL", "CARGO_PROFILE_DEV_DEBUG"]
-        .map(|name| (name, std::env::var_os(name).unwrap_or("0".into())))
 }
 
 /// The folder with the workspace's `Cargo.toml`.

@@ -252,7 +252,11 @@ pub fn binary() -> Result<PathBuf> {
         None => root().join("target").join(profile()).join("barnabas"),
     };
     if !path.exists() {
-        bail!("{} does not exist: build it with cargo build --profile {}", path.display(), profile());
+        bail!(
+            "{} does not exist: build it with cargo build -p barnabas --profile {}",
+            path.display(),
+            profile()
+        );
     }
     Ok(path)
 }

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 use anyhow::{Context, Result, ensure};
 use serde::Deserialize;
 
-use super::shell::{cargo_program, root, workspace_variables};
+use super::shell::{cargo_program, root};
 
 #[derive(Clone, Copy, Debug)]
 pub enum Target<'a> {
@@ -61,7 +61,7 @@ impl TestProgram {
             Target::Library => cargo.arg("--lib"),
             Target::Test(name) => cargo.args(["--test", name]),
         };
-        cargo.current_dir(root()).envs(workspace_variables()).stderr(Stdio::inherit());
+        cargo.current_dir(root()).stderr(Stdio::inherit());
         let output = cargo.output().context("cargo could not be started")?;
         ensure!(output.status.success(), "the tests do not build");
         let artifact = String::from_utf8_lossy(&output.stdout)

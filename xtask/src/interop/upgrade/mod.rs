@@ -174,6 +174,7 @@ fn build_release(commit: &str) -> Result<PathBuf> {
     let (manifest, target) = (folder.join("Cargo.toml"), folder.join("target"));
     cargo(&[
         "build",
+        "--package=barnabas",
         "--quiet",
         "--manifest-path",
         &manifest.to_string_lossy(),
