@@ -3,6 +3,13 @@
 
 use std::path::Path;
 
+/// A line for the announcement of a node or a cluster. An optimized build has none.
+pub const BUILD_NOTE: &str = if cfg!(debug_assertions) {
+    "  build     unoptimized, for trying; the fast one: cargo install --locked --path crates/barnabas\n"
+} else {
+    ""
+};
+
 /// The command that runs this program: `barnabas` if `PATH` resolves that name to this binary, otherwise the binary's
 /// path.
 pub fn program() -> String {

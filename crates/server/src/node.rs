@@ -385,9 +385,7 @@ fn announce(config: &StaticConfig, announcement: &Announcement<'_>) {
     } else if !announcement.addresses.is_empty() {
         text += "  clients   need their security settings: give the tools --command-config FILE, or set BARNABAS_COMMAND_CONFIG\n";
     }
-    if cfg!(debug_assertions) {
-        text += "  build     unoptimized, for trying; the fast one: cargo install --locked --path crates/barnabas\n";
-    }
+    text += crate::example_commands::BUILD_NOTE;
     if std::io::stdout().is_terminal() {
         text += "  stop      Ctrl-C\n";
     }

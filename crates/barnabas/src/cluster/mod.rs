@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::{Parser, Subcommand};
-use server::example_commands::{first_steps, program, quoted};
+use server::example_commands::{BUILD_NOTE, first_steps, program, quoted};
 
 use folder::{CONNECT, Folder, REGISTRY, Service};
 
@@ -118,7 +118,7 @@ fn print_first_steps(folder: &Folder) -> anyhow::Result<()> {
     // `produce` cannot find a secured registry by itself.
     let has_registry = nodes.iter().any(|node| folder.announced(node.id, REGISTRY.name).is_some());
     let is_raw = has_registry && folder.command_config().is_some();
-    print!("{}", first_steps(&nodes::servers(&nodes[..1]), is_raw));
+    print!("{}{BUILD_NOTE}", first_steps(&nodes::servers(&nodes[..1]), is_raw));
     println!("  stop      {} cluster stop --folder {}", program(), quoted(&folder.path().canonicalize()?));
     Ok(())
 }
