@@ -182,6 +182,8 @@ pub enum Event {
     ServiceFailures(Arc<[(&'static str, String)]>),
     /// Gives a shard the lines in which the mirror service reports to clients.
     MirrorReport(Arc<str>),
+    /// Gives a shard the text in which the node reports its backups to clients.
+    BackupReport(Arc<str>),
     /// The time requested with `Effect::WakeAt` has been reached. Early or extra ticks are harmless.
     Tick,
     /// The server is about to open a new listener at runtime. Such a listener is not included in

@@ -1,25 +1,31 @@
 //! The real cluster as a `Source`: requests with the node's own login, and the node's metadata image.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use client::{Cluster, Connection, EARLIEST, LATEST};
+use coordinator::transaction::cut::{self, Commits};
+use futures_util::future::join_all;
 use metadata::image::MetadataImage;
 use protocol::messages::create_topics_request::CreatableTopic;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsetsTopic};
+use protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use protocol::messages::{CreateTopicsRequest, DescribeQuorumRequest, FetchRequest, ListOffsetsRequest};
 use protocol::{ErrorCode, Str};
 use types::NodeId;
 
 use crate::error::{Error, Result};
+use crate::manifest::PartitionId;
 use crate::snapshot::{IDENTITY_TOPIC, Snapshot};
-use crate::source::{Fetched, Location, Source};
+use crate::source::{End, Fetched, Location, Source};
 
 const FETCH_BYTES_MAX: i32 = 4 << 20;
 const FETCH_WAIT_MS: i32 = 500;
 const METADATA_TIMEOUT: Duration = Duration::from_secs(10);
+const CUT_TIMEOUT: Duration = Duration::from_secs(2);
 const METADATA_BACKOFF_MS: i64 = 50;
 
 /// Gives the node's metadata if it includes the record at this offset of the metadata log.
@@ -61,6 +67,63 @@ impl LiveCluster {
         Ok(found.offset)
     }
 
+    /// Calls all leaders at once, each with its partitions. A failure cancels no other call, which may be a release.
+    async fn call_leaders<T>(
+        &self,
+        locations: &[Location],
+        call: impl AsyncFn(Connection, &[&Location]) -> Result<Vec<T>>,
+    ) -> Result<Vec<T>> {
+        let mut by_leader: BTreeMap<i32, Vec<&Location>> = BTreeMap::new();
+        for location in locations {
+            by_leader.entry(location.leader).or_default().push(location);
+        }
+        let calls = by_leader.values().map(|led| {
+            tokio::time::timeout(CUT_TIMEOUT, async { call(self.leader(led[0]).await?, led).await })
+        });
+        let mut all = Vec::new();
+        for (node, outcome) in by_leader.keys().zip(join_all(calls).await) {
+            all.extend(outcome.map_err(|_| Error::Cluster(format!("node {node} does not respond")))??);
+        }
+        Ok(all)
+    }
+
+    async fn look_up_for_cut(
+        &self,
+        locations: &[Location],
+        timestamp: i64,
+        timeout_ms: i32,
+    ) -> Result<Vec<(PartitionId, ListOffsetsPartitionResponse)>> {
+        let partition = |location: &&Location| ListOffsetsPartition {
+            partition_index: location.id.0.partition,
+            current_leader_epoch: location.leader_epoch,
+            timestamp,
+        };
+        let call = async |connection: Connection, led: &[&Location]| {
+            let topics =
+                led.chunk_by(|left, right| left.topic == right.topic).map(|topic| ListOffsetsTopic {
+                    name: topic[0].topic.clone(),
+                    partitions: topic.iter().map(partition).collect(),
+                });
+            let request = ListOffsetsRequest {
+                replica_id: -1,
+                topics: topics.collect(),
+                timeout_ms,
+                ..Default::default()
+            };
+            // The results have the order of the request.
+            let mut results =
+                connection.call(&request).await?.topics.into_iter().flat_map(|topic| topic.partitions);
+            let mut found = Vec::new();
+            for location in led {
+                let result = only(&mut results)?;
+                check_for_cut(location, ErrorCode::from(result.error_code))?;
+                found.push((location.id, result));
+            }
+            Ok(found)
+        };
+        self.call_leaders(locations, call).await
+    }
+
     async fn metadata_high_watermark(&self) -> Result<i64> {
         let partitions = vec![PartitionData { partition_index: 0 }];
         let topics = vec![TopicData { topic_name: Str::from_static("__cluster_metadata"), partitions }];
@@ -73,6 +136,21 @@ impl LiveCluster {
         }
         Ok(log.high_watermark)
     }
+}
+
+fn check_for_cut(location: &Location, error: ErrorCode) -> Result<()> {
+    let node = location.leader;
+    Err(match error {
+        ErrorCode::None => return Ok(()),
+        ErrorCode::UnsupportedVersion => Error::Refused(format!("node {node} runs an older release")),
+        ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed => {
+            Error::Refused(format!("the brokers' user is no super user on node {node}"))
+        }
+        ErrorCode::RequestTimedOut => {
+            Error::Cluster(format!("the cut took longer than node {node} holds commits"))
+        }
+        _ => Error::Cluster(format!("node {node} answers {} for {}", error.name(), location.topic)),
+    })
 }
 
 fn only<T>(mut items: impl Iterator<Item = T>) -> Result<T> {
@@ -134,6 +212,32 @@ impl Source for LiveCluster {
         Ok(self.offset(location, EARLIEST).await?..self.offset(location, LATEST).await?)
     }
 
+    async fn pin(&self, locations: &[Location], ms: i64) -> Result<BTreeMap<PartitionId, Range<i64>>> {
+        let found = self.look_up_for_cut(locations, cut::PIN, ms.try_into().unwrap_or(i32::MAX)).await?;
+        Ok(found.into_iter().map(|(id, result)| (id, result.timestamp..result.offset)).collect())
+    }
+
+    async fn ends(&self, locations: &[Location]) -> Result<BTreeMap<PartitionId, End>> {
+        let found = self.look_up_for_cut(locations, cut::END, 0).await?.into_iter();
+        Ok(found
+            .map(|(id, result)| (id, End { offset: result.offset, last_epoch: result.leader_epoch }))
+            .collect())
+    }
+
+    async fn commits(&self, coordinators: &[Location], command: Commits) -> Result<BTreeSet<i64>> {
+        let call = async |connection: Connection, led: &[&Location]| {
+            let response =
+                connection.call(&command.encode(led.iter().map(|location| location.id.0.partition))).await?;
+            let is_known = response.unknown_state_filters.is_empty();
+            check_for_cut(
+                led[0],
+                if is_known { response.error_code.into() } else { ErrorCode::UnsupportedVersion },
+            )?;
+            Ok(response.transaction_states)
+        };
+        Ok(self.call_leaders(coordinators, call).await?.iter().map(|state| state.producer_id).collect())
+    }
+
     async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, waits: bool) -> Result<Fetched> {
         let partition = FetchPartition {
             partition: location.id.0.partition,
@@ -144,13 +248,16 @@ impl Source for LiveCluster {
             ..Default::default()
         };
         let topic_id = location.id.0.topic_id;
-        let request = FetchRequest {
+        let mut request = FetchRequest {
             max_wait_ms: if waits { FETCH_WAIT_MS } else { 0 },
             min_bytes: i32::from(waits),
             max_bytes: FETCH_BYTES_MAX,
             topics: vec![FetchTopic { topic: location.topic.clone(), topic_id, partitions: vec![partition] }],
             ..Default::default()
         };
+        if location.is_pinned {
+            request.replica_state.replica_id = cut::PINNED_READER;
+        }
         let response = self.leader(location).await?.call(&request).await?;
         client::Error::check(response.error_code, None)?;
         if response.responses.is_empty() && response.throttle_time_ms > 0 {
@@ -173,6 +280,7 @@ impl Source for LiveCluster {
         Ok(Fetched::Batches {
             bytes: data.records.bytes().unwrap_or_default(),
             log_start_offset: data.log_start_offset,
+            last_stable_offset: data.last_stable_offset,
             high_watermark: data.high_watermark,
         })
     }

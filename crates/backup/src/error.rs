@@ -38,3 +38,9 @@ impl From<storage::Error> for Error {
         Error::Disk(error.to_string())
     }
 }
+
+impl From<mirror::Error> for Error {
+    fn from(error: mirror::Error) -> Error {
+        Error::Cluster(error.to_string())
+    }
+}

@@ -5,6 +5,7 @@
 //! backups/<number>                      a manifest
 //! rounds/<number>-<base id>-opening     begins the work on a backup
 //! rounds/<number>-<base id>-<random>    what one node has copied
+//! rounds/<number>-<all ones>-<random>   asks for the backups up to this number at once
 //! data/<number>-<random>                record batches of one topic
 //! ```
 
@@ -30,6 +31,11 @@ pub fn manifest(number: u64) -> String {
 /// The common beginning of a round's keys. `base_id` identifies the manifest that the round extends.
 pub fn round(number: u64, base_id: u64) -> String {
     format!("{}-{base_id:016x}-", numbered(ROUNDS, number))
+}
+
+/// The common beginning of the requests for a backup. They look like reports, so every release sweeps them.
+pub fn requests(number: u64) -> String {
+    round(number, u64::MAX)
 }
 
 pub fn data(ObjectId(number, random): ObjectId) -> String {

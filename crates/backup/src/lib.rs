@@ -11,6 +11,7 @@ mod manifest;
 #[cfg(test)]
 mod model;
 mod repository;
+mod request;
 pub mod restore;
 mod sealing;
 mod snapshot;
@@ -24,6 +25,6 @@ pub use error::{Error, Result};
 pub use manifest::{Manifest, Summary};
 pub use repository::Repository;
 pub use sealing::EncryptionKey;
-pub use snapshot::Snapshot;
+pub use snapshot::{Snapshot, SpecialTopics};
 pub use verify::{Verified, verify};
 pub use writer::{Newest, Settings, Status, Writer};

@@ -2,12 +2,18 @@
 //!
 //! Invariant: manifest N names only objects that manifest N - 1 names, and objects with the number N.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use bytes::Bytes;
+use metadata::configs::Properties;
+use metadata::image::MetadataImage;
 use serde::{Deserialize, Serialize};
 use types::{TopicIdPartition, Uuid};
 
-use crate::snapshot::Snapshot;
+use crate::snapshot::{IDENTITY_TOPIC, Snapshot, SpecialTopics, is_backed_up};
+
+/// The topic configs that decide which records a topic keeps.
+pub const RETENTION_CONFIGS: [&str; 3] = ["cleanup.policy", "retention.bytes", "retention.ms"];
 
 /// The number of the backup that wrote a data object, and a random number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -35,6 +41,9 @@ pub struct LogCopy {
     /// When the copy was begun from the log start, and its size when it first reached the log end.
     pub begun_ms: i64,
     pub first_bytes: Option<u64>,
+    /// Only in the plan of a restore: the batches that replace skipped extents, by their end offsets.
+    #[serde(skip)]
+    pub fillers: BTreeMap<i64, Bytes>,
 }
 
 impl LogCopy {
@@ -57,6 +66,9 @@ pub struct PartitionBackup {
     pub copy: LogCopy,
     /// `copy` has all records that were acknowledged before this time. `None` if it has never reached the log end.
     pub as_of_ms: Option<i64>,
+    /// `Location::delete_retention_ms` at that time.
+    #[serde(default)]
+    pub delete_retention_ms: i64,
     /// A new copy that needs more than one backup interval. It replaces `copy` once it is at least as good.
     pub draft: Option<LogCopy>,
     /// Why `as_of_ms` is before the time of the backup.
@@ -64,6 +76,16 @@ pub struct PartitionBackup {
 }
 
 impl PartitionBackup {
+    /// What is left before the first of the damaged objects. The next copy continues from there.
+    pub fn without(mut self, damaged: &BTreeSet<ObjectId>) -> PartitionBackup {
+        let is_damaged = |extent: &Extent| damaged.contains(&extent.object);
+        self.draft.take_if(|draft| draft.extents.iter().any(is_damaged));
+        let Some(first) = self.copy.extents.iter().position(is_damaged) else { return self };
+        self.copy.extents.truncate(first);
+        let copy = if self.copy.is_consistent() { self.copy } else { LogCopy::default() };
+        PartitionBackup { copy, ..PartitionBackup::default() }
+    }
+
     pub fn objects(&self) -> impl Iterator<Item = ObjectId> {
         let copies = std::iter::once(&self.copy).chain(&self.draft);
         copies.flat_map(|copy| &copy.extents).map(|extent| extent.object)
@@ -110,6 +132,9 @@ pub struct Summary {
     pub bytes: u64,
     /// The partitions whose copy is older than `time_ms`.
     pub partitions_behind: usize,
+    /// All partitions end at one cut between transactions. Older releases made no cut.
+    #[serde(default)]
+    pub is_consistent: bool,
 }
 
 impl Summary {
@@ -126,14 +151,37 @@ pub struct Manifest {
     /// The earlier backups that are kept, oldest first, with consecutive numbers.
     pub(crate) earlier: Vec<Summary>,
     pub(crate) metadata: Snapshot,
-    /// A partition that was created after the time of the backup has no entry.
+    /// A partition that was created after the time of the backup has no entry, nor has one that is excluded.
     pub(crate) partitions: Partitions,
+    #[serde(default)]
+    pub(crate) special: SpecialTopics,
+    /// A broker's defaults of `RETENTION_CONFIGS`. Older releases did not save them.
+    #[serde(default)]
+    pub(crate) topic_defaults: Properties,
+    /// Why the backup is not consistent.
+    pub(crate) inconsistency: Option<String>,
 }
 
 impl Manifest {
     /// The backups that were kept when this one was made, oldest first. The last one is this one.
     pub fn kept(&self) -> impl DoubleEndedIterator<Item = &Summary> {
         self.earlier.iter().chain([&self.summary])
+    }
+
+    /// The topics whose records were left out.
+    pub fn excluded_topics(&self) -> Vec<&str> {
+        let names = self.metadata.image.topics.iter().map(|topic| topic.name.as_str());
+        names.filter(|name| is_backed_up(name) && self.special.is_excluded(name)).collect()
+    }
+
+    /// Whether the cluster with this metadata has made the backup. Each start of a broker has a random incarnation id.
+    pub(crate) fn is_made_by(&self, cluster: &MetadataImage) -> bool {
+        let saved = &self.metadata.image;
+        let shares_broker = saved.cluster.brokers.values().any(|broker| {
+            let current = cluster.cluster.brokers.get(&broker.id).map(|current| current.incarnation_id);
+            !broker.incarnation_id.is_zero() && current == Some(broker.incarnation_id)
+        });
+        shares_broker || saved.topics.id(IDENTITY_TOPIC).is_some_and(|id| cluster.topics.by_id(id).is_some())
     }
 
     pub fn has_topic(&self, name: &str) -> bool {
@@ -145,6 +193,20 @@ impl Manifest {
         self.partitions.iter().filter_map(|(id, backup)| {
             let problem = backup.problem.as_ref()?;
             Some(format!("{} ends at offset {}: {problem}", self.name_of(*id), backup.copy.end_offset()))
+        })
+    }
+
+    /// What to tell the operator about a backup that is not consistent.
+    pub fn consistency_warning(&self) -> Option<String> {
+        if self.summary.is_consistent {
+            return None;
+        }
+        let number = self.summary.number;
+        let reason = self.inconsistency.as_deref().unwrap_or("an older release has made it");
+        let warning = format!("backup {number} has no consistent cut, so transactions may be torn: {reason}");
+        Some(match self.kept().rfind(|summary| summary.is_consistent) {
+            Some(last) => format!("{warning}. The last consistent one before it is --backup {}", last.number),
+            None => warning,
         })
     }
 

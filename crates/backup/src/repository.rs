@@ -36,13 +36,18 @@ impl<B: Bucket> Repository<B> {
     /// Opens existing backups for reading. Backups that are not encrypted need no key, and ignore it.
     pub async fn open(bucket: B, key: Option<EncryptionKey>) -> Result<Repository<B>> {
         let mut repository = Repository { bucket, key };
-        let Some(owner) = repository.owner().await? else {
+        let owner = match repository.owner().await {
+            Err(Error::Damaged { .. }) => None,
+            owner => owner?,
+        };
+        let Some(owner) = owner else {
             // It is the oldest object, so a lifecycle rule deletes it first. Only the writers depend on it.
             return match repository.newest(None).await {
                 Ok(Some(_)) => Ok(repository),
                 Ok(None) => Err(repository.has_no_backup()),
                 Err(error @ Error::Damaged { .. }) => {
-                    let problem = format!("is missing, so {KEY_SETTING} cannot be checked, and {error}");
+                    let problem =
+                        format!("is missing or damaged, so {KEY_SETTING} cannot be checked, and {error}");
                     Err(Error::damaged(keys::OWNER, problem))
                 }
                 Err(error) => Err(error),
@@ -53,40 +58,6 @@ impl<B: Bucket> Repository<B> {
         }
         repository.check_key(&owner)?;
         Ok(repository)
-    }
-
-    /// The last backup that has a topic of this name which was deleted before `manifest`.
-    ///
-    /// It reads only some manifests. So it can miss a topic that the oldest backup lacks, if that topic was created again,
-    /// or if another was created in the interval of its deletion.
-    pub async fn last_backup_with(&self, manifest: &Manifest, topic: &str) -> Result<Option<u64>> {
-        let current = manifest.metadata.image.topics.id(topic);
-        let kept: Vec<_> = manifest.kept().collect();
-        let has_deleted = async |index: usize| match self.manifest(kept[index]).await {
-            Ok(earlier) => Ok(earlier.metadata.image.topics.id(topic).is_some_and(|id| Some(id) != current)),
-            // The oldest may have expired since.
-            Err(Error::Damaged { .. }) => Ok(false),
-            Err(error) => Err(error),
-        };
-        let mut after = manifest.earlier.len();
-        let is_likely =
-            |index: &usize| *index == 0 || current.is_none() && kept[*index].topics > kept[index + 1].topics;
-        for mut last in (0..after).rev().filter(is_likely) {
-            if !has_deleted(last).await? {
-                continue;
-            }
-            // The number of topics may have fallen because of another topic, long before this one was deleted.
-            while last + 1 < after {
-                let middle = last.midpoint(after);
-                if has_deleted(middle).await? {
-                    last = middle;
-                } else {
-                    after = middle;
-                }
-            }
-            return Ok(Some(kept[last].number));
-        }
-        Ok(None)
     }
 
     pub fn is_encrypted(&self) -> bool {
@@ -136,7 +107,8 @@ impl<B: Bucket> Repository<B> {
 
     pub(crate) async fn manifest(&self, summary: &Summary) -> Result<Manifest> {
         let key = keys::manifest(summary.number);
-        let found = self.read::<Manifest>(&key).await?.filter(|found| found.summary == *summary);
+        // A writer of an older release drops the fields that it does not know from the summaries of earlier backups.
+        let found = self.read::<Manifest>(&key).await?.filter(|found| found.summary.id == summary.id);
         found.ok_or_else(|| Error::damaged(&key, "is missing"))
     }
 
@@ -174,7 +146,17 @@ impl<B: Bucket> Repository<B> {
     pub(crate) async fn batches(&self, extent: &Extent) -> Result<Bytes> {
         let key = keys::data(extent.object);
         let range = extent.position..extent.position.saturating_add(extent.size);
-        let sealed = self.bucket.get(&key, Some(range)).await?;
+        let sealed = match self.bucket.get(&key, Some(range.clone())).await {
+            Ok(sealed) => sealed,
+            // Each store has another error for a range beyond the end. The whole object tells that from an outage.
+            Err(error) => match self.bucket.get(&key, None).await {
+                Ok(Some(whole)) if (whole.len() as u64) < range.end => {
+                    return Err(Error::damaged(&key, "is truncated"));
+                }
+                Ok(Some(whole)) => Some(whole.slice(range.start as usize..range.end as usize)),
+                _ => return Err(error),
+            },
+        };
         let sealed = sealed.ok_or_else(|| Error::damaged(&key, "is missing"))?;
         self.unseal(&key, &place(&key, extent.position), sealed)
     }
@@ -252,8 +234,9 @@ impl<B: WritableBucket> Repository<B> {
             }
         }
         Err(Error::Refused(format!(
-            "the store of {} ignores conditional writes (If-None-Match), so writers could overwrite each other's \
-             backups. Upgrade it, or use another store",
+            "the store of {} ignores conditional writes, so writers could overwrite each other's \
+             backups. For Alibaba OSS or Tencent COS, set barnabas.backup.conditional.writes, and use a bucket that has \
+             never had versioning. Otherwise upgrade the store, or use another",
             self.bucket.url()
         )))
     }

@@ -1,13 +1,16 @@
 //! Reads the batches of a backup back, for a restore or to verify them.
 
+use std::collections::BTreeSet;
+use std::pin::pin;
+
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt, TryStreamExt, stream};
+use futures_util::{Stream, StreamExt, stream};
 use records::{Batch, Batches};
 
 use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::keys;
-use crate::manifest::{Extent, LogCopy, Manifest};
+use crate::manifest::{Extent, LogCopy, Manifest, ObjectId};
 use crate::repository::Repository;
 
 /// Memory is the product of both and the size of an object.
@@ -19,8 +22,9 @@ pub struct Verified {
     pub partitions: usize,
     /// Transaction markers do not count, nor do records below the log start offset.
     pub records: u64,
-    /// The first error of each partition that cannot be restored.
+    /// The first error of each damaged partition.
     pub damages: Vec<String>,
+    pub damaged_objects: BTreeSet<ObjectId>,
 }
 
 /// Reads every byte that a restore would read. `progress` gets the size of each piece.
@@ -30,23 +34,33 @@ pub async fn verify<B: Bucket>(
     progress: &dyn Fn(u64),
 ) -> Result<Verified> {
     let counts = stream::iter(&manifest.partitions).map(|(id, backup)| async move {
-        let count = read(repository, &backup.copy).try_fold(0, |records, (extent, bytes)| async move {
+        let mut found = Verified::default();
+        let mut reads = pin!(read(repository, &backup.copy).zip(stream::iter(&backup.copy.extents)));
+        while let Some((outcome, extent)) = reads.next().await {
             progress(extent.size);
-            let data = Batches::new(&bytes).flatten().filter(|batch| !batch.is_control());
-            Ok(records + data.map(|batch| records_from(&batch, backup.copy.start_offset)).sum::<u64>())
-        });
-        (*id, count.await)
+            match outcome {
+                Ok((_, bytes)) => {
+                    let data = Batches::new(&bytes).flatten().filter(|batch| !batch.is_control());
+                    found.records +=
+                        data.map(|batch| records_from(&batch, backup.copy.start_offset)).sum::<u64>();
+                }
+                Err(error @ Error::Damaged { .. }) => {
+                    found.damages.push(format!("{}: {error}", manifest.name_of(*id)));
+                    found.damaged_objects.insert(extent.object);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(found)
     });
     let mut counts = counts.buffered(PARALLEL_PARTITIONS);
     let mut verified = Verified { partitions: manifest.partitions.len(), ..Verified::default() };
-    while let Some((id, count)) = counts.next().await {
-        match count {
-            Ok(records) => verified.records += records,
-            Err(error @ Error::Damaged { .. }) => {
-                verified.damages.push(format!("{}: {error}", manifest.name_of(id)))
-            }
-            Err(error) => return Err(error),
+    while let Some(found) = counts.next().await.transpose()? {
+        match found.damages.into_iter().next() {
+            Some(first) => verified.damages.push(first),
+            None => verified.records += found.records,
         }
+        verified.damaged_objects.extend(found.damaged_objects);
     }
     Ok(verified)
 }
@@ -64,6 +78,9 @@ pub(crate) fn read<'a, B: Bucket>(
 ) -> impl Stream<Item = Result<(&'a Extent, Bytes)>> {
     let starts = std::iter::once(0).chain(copy.extents.iter().map(|extent| extent.end_offset));
     let reads = stream::iter(copy.extents.iter().zip(starts)).map(move |(extent, start)| async move {
+        if let Some(filler) = copy.fillers.get(&extent.end_offset) {
+            return Ok((extent, filler.clone()));
+        }
         let bytes = repository.batches(extent).await?;
         check(&bytes, start, extent.end_offset)
             .map_err(|problem| Error::damaged(&keys::data(extent.object), problem))?;

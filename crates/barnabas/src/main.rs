@@ -21,6 +21,7 @@ mod log_file;
 mod mirrors;
 mod missing_tools;
 mod mistakes;
+mod msk;
 mod names;
 mod node;
 mod panics;
@@ -95,6 +96,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         panics::abort();
         tools::exit_when_output_closes();
     }
+    msk::install_signer(is_node || is_service);
     match short {
         services::COMMAND => services::run_child(),
         "server" | "server-start" => {

@@ -50,7 +50,7 @@ async fn run(node: &NodeHandle, parent: &Parent, plans: watch::Receiver<Plan>) -
     loop {
         let login = node.own_login()?;
         let mut options = ClusterOptions::from_properties(&login)?;
-        options.config.client_id = "barnabas-mirror".to_owned();
+        options.config.client_id = mirror::CLIENT_ID.to_owned();
         // The mirrors report what lasts.
         options.config.warn = |_| ();
         // The dynamic configs may replace the node's keys or its password.

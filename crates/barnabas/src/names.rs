@@ -19,6 +19,8 @@ Run a node:
 
 Use the backups that a cluster with barnabas.backup.url makes:
   backup list|verify [FILE] [--from URL]    lists them, or reads and checks one
+  backup now [FILE]                         has the cluster make one at once
+  backup restore-topic [FILE] --topic NAME  puts a topic back into a running cluster
   restore [FILE] --from URL [--dry-run]     builds a node of a new cluster from one
 
 Look at a cluster in a browser, or reach it with curl:
@@ -58,6 +60,7 @@ Short forms for the schema registry and Connect:
 
 Copy another cluster with the same offsets, and switch over:
   mirror create|status|verify               for example: barnabas mirror create old --source HOST:PORT
+  mirror freeze-acls                        stops copying ACLs, before a switch-over
   mirror promote|failover|follow            opens the copies to producers; makes the old primary follow
   mirror alter|pause|resume|delete
 

@@ -65,6 +65,10 @@ pub mod sasl {
             match *self {}
         }
 
+        pub fn is_for_msk(&self) -> bool {
+            match *self {}
+        }
+
         pub fn begin(&self, _: &str) -> Result<Exchange, Error> {
             match *self {}
         }

@@ -50,7 +50,7 @@ pub fn common() -> ConfigDef {
 }
 
 pub fn s3() -> ConfigDef {
-    let timeout = "The timeout for one request. An upload gets one more second for each 256 KiB.";
+    let timeout = "The timeout for one request. An upload gets one more second for each 256 KiB, counted from its last progress.";
     let keys = [
         text(
             "aws.access.key.id",

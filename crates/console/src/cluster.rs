@@ -1,8 +1,10 @@
-//! The API of the overview, brokers, topics, groups, queues, Streams, transactions, the search, mirrors, balancing and reassignments.
+//! The API of the overview, brokers, topics, groups, queues, Streams, transactions, the search, mirrors, backups, balancing and
+//! reassignments.
 //!
 //! Lists of the whole cluster come from a `snapshot`, which `watch` keeps for each login. A single topic or group is
 //! read when it is asked for. `read` has the requests for both.
 
+pub(crate) mod backups;
 mod balancing;
 mod brokers;
 mod changes;
@@ -68,6 +70,7 @@ pub fn routes() -> Routes {
         .routes(routes!(hanging::abort_hanging))
         .routes(routes!(mirrors::mirror_rows))
         .routes(routes!(mirrors::mirrored_topic_rows))
+        .routes(routes!(backups::backups))
         .merge(balancing::routes())
         .merge(queues::routes())
         .merge(reassignment::routes())

@@ -20,6 +20,7 @@ mod watch;
 use gateway::Routes;
 
 pub use alerts::Alerts;
+pub use cluster::backups::{BackupReport, BackupRow};
 pub use events::{EventRow, NodeEvents};
 pub use setup::Setup;
 pub use watch::{Watching, record_history, watch};

@@ -15,6 +15,8 @@ pub const KRAFT_VERSION: &str = "kraft.version";
 pub const LOG_REPORTS: &str = "barnabas.log.reports";
 /// Marks the registration of a broker that keeps producers out of mirrored topics. It is never finalized.
 pub const MIRRORS: &str = "barnabas.mirrors";
+/// From this level of `MIRRORS` on, a broker can lead a copy that is tiered.
+pub const MIRRORS_WITH_TIERING: i16 = 2;
 /// Marks the registration of a broker that probes its peers and takes part in handovers. It is never finalized.
 pub const HANDOVERS: &str = "barnabas.handovers";
 pub const TRANSACTION_VERSION: &str = "transaction.version";

@@ -33,6 +33,8 @@ pub struct Append {
     pub log_start_offset: i64,
     /// The offsets that the source has deleted before they were copied.
     pub skipped: Range<i64>,
+    /// The source's cleaner has removed records in or before these batches.
+    pub is_compacted: bool,
 }
 
 impl Append {
@@ -63,13 +65,25 @@ pub fn plan_append(cursor: Cursor, copy_start: i64, fetched: &Fetched) -> Result
     let expected = Position { epoch: last.epoch.max(position.epoch), ..last };
     let command = Command::Append { at: position, log_start_offset }.encode(&bytes[..size]).into();
     let skipped = if position.end_offset > 0 { position.end_offset..fetch_offset } else { 0..0 };
-    Ok(Some(Append { command, expected, log_start_offset, skipped }))
+    let is_compacted = lacks_records(&bytes[..size], fetch_offset);
+    Ok(Some(Append { command, expected, log_start_offset, skipped, is_compacted }))
 }
 
 /// The offset that a group gets in a copy. With one beyond the copy's end, the group would skip the records that
 /// producers write there after a failover.
 pub fn group_offset(in_source: i64, copy_high_watermark: i64) -> i64 {
     in_source.min(copy_high_watermark)
+}
+
+fn lacks_records(bytes: &[u8], mut offset: i64) -> bool {
+    for batch in Batches::new(bytes).flatten() {
+        let end = batch.next_offset().0;
+        if end > offset && end - offset.min(batch.base_offset().0) > batch.record_count() as i64 {
+            return true;
+        }
+        offset = end;
+    }
+    false
 }
 
 /// The size of the complete batches, and the position after them.
@@ -97,4 +111,16 @@ fn empty_batch_before(end_offset: i64, epoch: i32) -> Bytes {
         BatchOptions { base_offset, leader_epoch: LeaderEpoch(epoch.max(0)), ..BatchOptions::default() };
     let mut batch = BatchBuilder::new(options);
     batch.set_last_offset(base_offset).and_then(|()| batch.build()).expect("an empty batch is valid")
+}
+
+const CLIENT_ID_PREFIX: &str = "barnabas-mirror-coordinator-";
+
+/// The client id with which a broker's service commits offsets, so that a group coordinator can fence it.
+pub fn committer_client_id(broker: i32) -> String {
+    format!("{CLIENT_ID_PREFIX}{broker}")
+}
+
+/// The broker of a `committer_client_id`.
+pub fn committer(client_id: &str) -> Option<i32> {
+    client_id.strip_prefix(CLIENT_ID_PREFIX)?.parse().ok()
 }

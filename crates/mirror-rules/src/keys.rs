@@ -15,12 +15,16 @@ pub const NUM_FETCHERS: &str = "num.fetchers";
 pub const MAX_BYTES_PER_SECOND: &str = "max.bytes.per.second";
 /// Whether new topics and ACLs are copied. Pausing or ending all topics turns it off.
 pub const DISCOVERY_ENABLE: &str = "discovery.enable";
+/// Whether ACLs are no longer copied. After `FREEZE_REQUESTED`, the service copies them once more and sets it to true.
+pub const ACLS_FROZEN: &str = "acls.frozen";
+pub const FREEZE_REQUESTED: &str = "requested";
 /// The mirror refuses another cluster at the same address.
 pub const SOURCE_CLUSTER_ID: &str = "source.cluster.id";
 
 pub const BOOTSTRAP_SERVERS: &str = "bootstrap.servers";
 
-pub const OWN: [&str; 14] = [
+pub const OWN: [&str; 15] = [
+    ACLS_FROZEN,
     TOPICS_INCLUDE,
     TOPICS_EXCLUDE,
     GROUPS_INCLUDE,

@@ -5,15 +5,20 @@
 
 mod alignment;
 pub mod command;
+pub mod compaction;
 pub mod copying;
 pub mod keys;
 pub mod promotion;
 pub mod state;
 #[cfg(test)]
 mod tests;
+pub mod topic_configs;
 
 pub use alignment::{Alignment, SourceLog, align};
 pub use command::Position;
+
+/// The client id of the service. Only with it can the configs and partitions of a copy be changed.
+pub const CLIENT_ID: &str = "barnabas-mirror";
 
 /// How far the end of a mirror raises the leader epochs. The source may go on to elect leaders, and their epochs must
 /// not meet those of the new records, or the source could never find out what it has to discard.

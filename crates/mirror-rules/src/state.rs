@@ -11,6 +11,7 @@
 //! ```
 
 mod change;
+mod missed;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,6 +21,7 @@ use protocol::messages::describe_configs_request::DescribeConfigsResource;
 use types::Uuid;
 
 pub use change::{Change, ClientChange, alter_request};
+pub use missed::Missed;
 
 /// The name of the config resource, of type BROKER.
 pub const RESOURCE: &str = "2147483646";
@@ -54,6 +56,11 @@ pub enum Key<'a> {
         topic: Uuid,
         partition: i32,
     },
+    /// Its value is a `Missed`. It stays when the mirror ends, because the topic may follow the source again.
+    Missed {
+        topic: Uuid,
+        partition: i32,
+    },
     /// Never stored: asks the controller to raise a partition's leader epoch to the value.
     Epoch {
         topic: Uuid,
@@ -72,6 +79,7 @@ impl<'a> Key<'a> {
             "mirror" if is_valid_name(first) => Some(Key::Setting { mirror: first, key: second }),
             "acl" if is_valid_name(first) => Some(Key::Acl { mirror: first, acl: second }),
             "diverged" => Some(Key::Diverged { topic: first.parse().ok()?, partition: second.parse().ok()? }),
+            "missed" => Some(Key::Missed { topic: first.parse().ok()?, partition: second.parse().ok()? }),
             "epoch" => Some(Key::Epoch { topic: first.parse().ok()?, partition: second.parse().ok()? }),
             _ => None,
         }
@@ -85,6 +93,7 @@ impl fmt::Display for Key<'_> {
             Key::Topic(id) => write!(f, "topic.{id}"),
             Key::Acl { mirror, acl } => write!(f, "acl.{mirror}.{acl}"),
             Key::Diverged { topic, partition } => write!(f, "diverged.{topic}.{partition}"),
+            Key::Missed { topic, partition } => write!(f, "missed.{topic}.{partition}"),
             Key::Epoch { topic, partition } => write!(f, "epoch.{topic}.{partition}"),
         }
     }
@@ -221,7 +230,7 @@ impl<'a> State<'a> {
         self.entries().filter_map(|(key, value)| {
             let is_public = match key {
                 Key::Setting { key, .. } => crate::keys::is_public(key),
-                Key::Topic(_) | Key::Diverged { .. } => true,
+                Key::Topic(_) | Key::Missed { .. } | Key::Diverged { .. } => true,
                 Key::Acl { .. } | Key::Epoch { .. } => return None,
             };
             Some((key.to_string(), is_public.then_some(value)))
@@ -264,6 +273,11 @@ impl<'a> State<'a> {
 
     pub fn has_diverged(self, topic: Uuid, partition: i32) -> bool {
         self.0.contains_key(&Key::Diverged { topic, partition }.to_string())
+    }
+
+    pub fn missed(self, topic: Uuid, partition: i32) -> Missed {
+        let text = self.0.get(&Key::Missed { topic, partition }.to_string());
+        text.and_then(|text| Missed::parse(text)).unwrap_or_default()
     }
 
     /// The phase of a topic that refuses producers.

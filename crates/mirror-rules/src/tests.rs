@@ -169,3 +169,23 @@ fn fuzz_commands_and_state() {
         }
     });
 }
+
+#[test]
+fn the_epochs_of_a_drill_are_refused_until_its_segments_are_below_the_log_start() {
+    let missed = state::Missed {
+        discarded_end: 9,
+        discarded_epoch_min: 500,
+        discarded_epoch_max: 1010,
+        ..Default::default()
+    };
+    for (epoch, log_start_offset, expected) in
+        [(3, 0, false), (1010, 0, true), (1010, 9, false), (1011, 0, false)]
+    {
+        let options = records::BatchOptions { leader_epoch: types::LeaderEpoch(epoch), ..Default::default() };
+        let mut batch = records::BatchBuilder::new(options);
+        batch.append(0, None, None, &[]).unwrap();
+        let fetched =
+            copying::Fetched { batches: batch.build().unwrap(), log_start_offset, high_watermark: 20 };
+        assert_eq!(missed.revives_discarded(&fetched), expected, "{epoch} {log_start_offset}");
+    }
+}

@@ -32,6 +32,13 @@ impl MirroredTopic {
     pub fn partitions(&self) -> impl Iterator<Item = TopicPartition> {
         (0..self.partition_count).map(|partition| TopicPartition { topic: Arc::clone(&self.name), partition })
     }
+
+    /// How many offsets the source deleted before they were copied.
+    pub fn skipped(&self, state: State<'_>) -> i64 {
+        (0..self.partition_count)
+            .map(|partition| state.missed(self.id, partition).skipped)
+            .fold(0, i64::saturating_add)
+    }
 }
 
 /// The mirrors of a cluster, as a client sees them.
@@ -43,6 +50,13 @@ pub struct Mirrors {
     pub hidden: BTreeMap<String, BTreeSet<String>>,
     /// In the order of their names.
     pub topics: Vec<MirroredTopic>,
+    pub(crate) state: Properties,
+}
+
+impl Mirrors {
+    pub fn state(&self) -> State<'_> {
+        State::new(&self.state)
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -52,8 +66,8 @@ pub struct Destination {
 
 impl Destination {
     pub async fn mirrors(&self) -> Result<Mirrors> {
-        let (state, hidden_keys) = read_state(&self.admin.cluster.any().await?).await?;
-        let state = State::new(&state);
+        let (configs, hidden_keys) = read_state(&self.admin.cluster.any().await?).await?;
+        let state = State::new(&configs);
         let settings = state.mirrors().into_iter().map(|(name, settings)| (name.to_owned(), settings));
         let mut mirrors = Mirrors { settings: settings.collect(), ..Mirrors::default() };
         for key in &hidden_keys {
@@ -73,7 +87,17 @@ impl Destination {
             }
         }
         mirrors.topics.sort_by(|left, right| left.name.cmp(&right.name));
-        Ok(mirrors)
+        Ok(Mirrors { state: configs, ..mirrors })
+    }
+
+    /// The mirror of each topic that refuses producers, by topic id.
+    pub async fn copies(&self) -> Result<BTreeMap<Uuid, String>> {
+        let (configs, _) = read_state(&self.admin.cluster.any().await?).await?;
+        let copies = State::new(&configs).entries().filter_map(|(key, value)| {
+            let Key::Topic(id) = key else { return None };
+            Some((id, TopicEntry::parse(value).filter(|entry| entry.phase != Phase::Stopped)?.mirror))
+        });
+        Ok(copies.collect())
     }
 
     /// Applies all changes or none.
@@ -114,6 +138,21 @@ impl Destination {
         };
         let brokers = self.admin.brokers().await.unwrap_or_default();
         join_all(brokers.into_iter().map(|broker| tokio::time::timeout_at(deadline, wait(broker)))).await;
+    }
+
+    /// The configs of any broker.
+    pub(crate) async fn broker_configs(&self) -> Result<Properties> {
+        let broker = self.admin.brokers().await?.into_iter().next().unwrap_or(0);
+        let configs = self.admin.describe_configs(&client::ConfigResource::Broker(NodeId(broker))).await?;
+        Ok(configs.into_iter().filter_map(|(name, config)| Some((name, config.value?))).collect())
+    }
+
+    pub(crate) async fn has_tiered_storage(&self) -> Result<bool> {
+        Ok(self
+            .broker_configs()
+            .await?
+            .get("remote.log.storage.system.enable")
+            .is_some_and(|value| value == "true"))
     }
 
     /// The lines of all brokers that respond.

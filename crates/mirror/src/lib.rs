@@ -5,6 +5,7 @@
 mod contents;
 mod coordinator;
 mod copier;
+pub mod defects;
 mod destination;
 mod error;
 pub mod operations;
@@ -16,9 +17,10 @@ mod settings;
 mod source;
 mod status;
 
-pub use self::settings::Settings;
+pub use self::settings::{RESTORE_SOURCE, Settings};
 pub use destination::{Destination, MirroredTopic, Mirrors};
 pub use error::{Error, Result};
+pub use mirror_rules::CLIENT_ID;
 pub use plan::Plan;
 pub use report::ReportLine;
 pub use service::serve;

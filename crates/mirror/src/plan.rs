@@ -1,6 +1,7 @@
 //! What a node tells its service after each change of the metadata.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use client::{Properties, Uuid};
 use metadata::image::{ConfigResource, MetadataImage};
@@ -24,6 +25,7 @@ pub struct Plan {
 struct PlannedTopic {
     id: [u8; 16],
     partition_count: i32,
+    delete_retention_ms: Option<u64>,
     /// The partitions that this node leads, with their leader epochs.
     led: Vec<(i32, i32)>,
 }
@@ -34,7 +36,11 @@ impl Plan {
         let mut topics = BTreeMap::new();
         for topic in state.topics().filter_map(|(id, _)| image.topics.by_id(id)) {
             let led = topic.partitions.iter().filter(|(_, partition)| partition.leader == node);
+            let configs = image.properties(&ConfigResource::topic(&topic.name));
             let planned = PlannedTopic {
+                delete_retention_ms: configs
+                    .get("delete.retention.ms")
+                    .and_then(|text| text.trim().parse().ok()),
                 id: topic.id.0,
                 partition_count: topic.partitions.len() as i32,
                 led: led.map(|(index, partition)| (*index, partition.leader_epoch)).collect(),
@@ -42,14 +48,17 @@ impl Plan {
             topics.insert(topic.name.to_string(), planned);
         }
         let brokers = &image.cluster.brokers;
-        let active = brokers.values().filter(|broker| !broker.fenced && !broker.in_controlled_shutdown);
-        let is_coordinator = active.map(|broker| broker.id).min() == Some(node);
+        let is_coordinator = image.mirror_coordinator() == Some(node);
         let state = image.properties(&ConfigResource::mirrors()).clone();
         Plan { node, is_coordinator, broker_count: brokers.len(), state, topics }
     }
 
     pub(crate) fn state(&self) -> State<'_> {
         State::new(&self.state)
+    }
+
+    pub(crate) fn topic_count(&self) -> usize {
+        self.topics.len()
     }
 
     pub(crate) fn topics_of(&self, mirror: &str) -> Vec<MirroredTopic> {
@@ -68,5 +77,12 @@ impl Plan {
 
     pub(crate) fn led(&self, topic: &str) -> &[(i32, i32)] {
         self.topics.get(topic).map_or(&[], |planned| &planned.led)
+    }
+
+    /// How long the source keeps tombstones and markers. Zero if that config is not copied.
+    pub(crate) fn delete_retention(&self, topic: &str) -> Duration {
+        Duration::from_millis(
+            self.topics.get(topic).and_then(|planned| planned.delete_retention_ms).unwrap_or(0),
+        )
     }
 }

@@ -17,7 +17,7 @@ pub struct ReportLine {
     pub lag_records: i64,
     /// How long ago this cluster last had all that the source had.
     pub lag_ms: i64,
-    /// Offsets that the source deleted before they were copied, since the service began.
+    /// Offsets that the source deleted before they were copied.
     pub skipped_records: i64,
     pub problem_count: usize,
     /// The first of them.
@@ -26,6 +26,12 @@ pub struct ReportLine {
     /// Why a topic of the source, or its partitions or configs, are not copied.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub topic_problem: Option<String>,
+    /// Why a partition of the topic cannot be promoted before it is repaired.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub defect: Option<String>,
+    /// What the retention of the copy has deleted before that of the source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub expired: Option<String>,
     /// What an ending may leave behind, although nothing is known to be wrong.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,

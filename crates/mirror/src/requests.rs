@@ -29,6 +29,8 @@ pub enum Bound {
     Start,
     HighWatermark,
     LastStable,
+    /// The first record with this timestamp or a later one. Its offset is -1 if there is none.
+    Time(i64),
 }
 
 /// Sends encoded commands of a mirror.
@@ -57,7 +59,11 @@ pub async fn run_commands(connection: &Connection, asked: &Asked<Bytes>) -> Resu
 }
 
 pub async fn offsets<T>(connection: &Connection, asked: &Asked<T>, bound: Bound) -> Results<i64> {
-    let timestamp = if matches!(bound, Bound::Start) { client::EARLIEST } else { client::LATEST };
+    let timestamp = match bound {
+        Bound::Start => client::EARLIEST,
+        Bound::HighWatermark | Bound::LastStable => client::LATEST,
+        Bound::Time(timestamp) => timestamp,
+    };
     let partition = |partition_index, current_leader_epoch, _: &T| ListOffsetsPartition {
         partition_index,
         current_leader_epoch,

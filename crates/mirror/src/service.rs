@@ -117,7 +117,7 @@ fn lines(mirrors: &mut BTreeMap<String, (Properties, Running)>) -> Vec<ReportLin
         // The tasks never return, so one has panicked. The node starts a new process.
         assert!(running.tasks.try_join_next().is_none(), "a task of the mirror {name} has ended");
         running.coordinator.report(&mut total);
-        for line in running.copier.report() {
+        for line in running.copier.report().into_iter().chain(running.coordinator.report_defects()) {
             total.add(&line);
             of_topics.push(line);
         }

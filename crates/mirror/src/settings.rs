@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use client::Properties;
 use mirror_rules::keys::{self, *};
+use mirror_rules::topic_configs::EXCLUDED_BY_DEFAULT;
 use regex::Regex;
 
 use crate::error::{Error, Result};
 
-/// These depend on the cluster's own brokers, stores and registry.
-const LOCAL_TOPIC_PROPERTIES: &str =
-    r".*\.replication\.throttled\.replicas,unclean\.leader\.election\.enable,confluent\..*";
+/// The `bootstrap.servers` of a mirror whose records `backup restore-topic` sends. It is no address, so that brokers of
+/// older releases connect to nothing either.
+pub const RESTORE_SOURCE: &str = "backup-restore-in-progress";
 
 #[derive(Clone, Debug)]
 pub struct Settings {
@@ -28,9 +29,17 @@ pub struct Settings {
     pub fetcher_count: u8,
     pub bytes_per_second_max: Option<u64>,
     pub discovers: bool,
+    pub acl_freeze: AclFreeze,
     pub source_cluster_id: Option<String>,
     /// The properties of the source's client.
     pub client: Properties,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AclFreeze {
+    Off,
+    Requested,
+    Frozen,
 }
 
 #[derive(Clone, Debug)]
@@ -63,7 +72,7 @@ impl Settings {
             acls: filter(ACLS_INCLUDE, ACLS_EXCLUDE)?,
             topic_properties: Filter {
                 include: patterns(&Properties::new(), TOPIC_PROPERTIES_EXCLUDE, ".*")?,
-                exclude: patterns(given, TOPIC_PROPERTIES_EXCLUDE, LOCAL_TOPIC_PROPERTIES)?,
+                exclude: patterns(given, TOPIC_PROPERTIES_EXCLUDE, EXCLUDED_BY_DEFAULT)?,
             },
             replication_factor: at_least(given, REPLICATION_FACTOR, 1)?,
             refresh_interval: Duration::from_millis(
@@ -77,9 +86,21 @@ impl Settings {
                 Some("false") => false,
                 Some(_) => return Err(Error::Refused(format!("{DISCOVERY_ENABLE} must be true or false"))),
             },
+            acl_freeze: match given.get(keys::ACLS_FROZEN).map(|text| text.trim().to_lowercase()).as_deref() {
+                None | Some("false") => AclFreeze::Off,
+                Some(keys::FREEZE_REQUESTED) => AclFreeze::Requested,
+                Some("true") => AclFreeze::Frozen,
+                Some(_) => {
+                    return Err(Error::Refused(format!("{} must be true or false", keys::ACLS_FROZEN)));
+                }
+            },
             source_cluster_id: given.get(SOURCE_CLUSTER_ID).cloned(),
             client,
         })
+    }
+
+    pub fn is_restore(&self) -> bool {
+        self.client.get(BOOTSTRAP_SERVERS).is_some_and(|source| source == RESTORE_SOURCE)
     }
 
     /// Internal topics belong to their cluster.
@@ -126,7 +147,7 @@ mod tests {
         let names = ["orders", "orders-eu", "my-orders", "orders-test", "_schemas", "__consumer_offsets"];
         assert_eq!(names.map(|name| settings.wants_topic(name)), [true, true, false, false, true, false]);
         assert!(settings.acls.is_empty() && settings.groups.matches("any"));
-        assert!(!settings.topic_properties.matches("leader.replication.throttled.replicas"));
+        assert!(!settings.topic_properties.matches("unclean.leader.election.enable"));
     }
 
     #[test]

@@ -21,8 +21,11 @@ pub struct SourceTopics {
 
 impl Source {
     pub fn new(settings: &Settings) -> Result<Source> {
+        if settings.is_restore() {
+            refuse!("this mirror belongs to `barnabas backup restore-topic`, and has no source");
+        }
         let mut properties = settings.client.clone();
-        properties.entry("client.id".to_owned()).or_insert_with(|| "barnabas-mirror".to_owned());
+        properties.entry("client.id".to_owned()).or_insert_with(|| crate::CLIENT_ID.to_owned());
         let mut options = ClusterOptions::from_properties(&properties).map_err(Error::Source)?;
         // The mirror reports what lasts.
         options.config.warn = |_| ();

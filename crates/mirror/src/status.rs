@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::Properties;
 use mirror_rules::keys::{BOOTSTRAP_SERVERS, DISCOVERY_ENABLE};
-use mirror_rules::state::Phase;
+use mirror_rules::state::{Phase, State};
 use serde::Serialize;
 
 use crate::{MirroredTopic, Mirrors, ReportLine};
@@ -62,7 +62,9 @@ impl Mirrors {
                 problem_count: total.problem_count,
                 waiting: total.waiting.clone(),
                 topics: topics
-                    .map(|topic| topic_status(topic, reports.get(&(name.as_str(), Some(&topic.name)))))
+                    .map(|topic| {
+                        topic_status(self.state(), topic, reports.get(&(name.as_str(), Some(&topic.name))))
+                    })
                     .collect(),
             });
         }
@@ -70,7 +72,7 @@ impl Mirrors {
     }
 }
 
-fn topic_status(topic: &MirroredTopic, report: Option<&ReportLine>) -> TopicStatus {
+fn topic_status(state: State<'_>, topic: &MirroredTopic, report: Option<&ReportLine>) -> TopicStatus {
     let phase = topic.entry.phase;
     let report = report.filter(|_| phase.is_copying());
     let complete = report.filter(|report| report.partitions == topic.partition_count as usize);
@@ -81,7 +83,7 @@ fn topic_status(topic: &MirroredTopic, report: Option<&ReportLine>) -> TopicStat
         partitions: topic.partition_count,
         lag_records: complete.map(|report| report.lag_records),
         lag_seconds: complete.map(|report| (report.lag_ms as f64 / 100.0).round() / 10.0),
-        skipped_records: report.map(|report| report.skipped_records),
+        skipped_records: Some(report.map_or(0, |report| report.skipped_records).max(topic.skipped(state))),
         uncopied_records: topic.entry.uncopied,
         problem,
     }

@@ -13,7 +13,7 @@ pub enum Error {
     /// cause: read the object to find out.
     #[error("another writer has created or changed the object")]
     Conflict,
-    /// The deadline has passed.
+    /// The call has made no progress within its timeout.
     #[error("{0}")]
     Timeout(String),
     /// A setting, a credential or a permission is wrong. Only the operator can help.

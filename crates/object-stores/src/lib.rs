@@ -2,7 +2,7 @@
 //!
 //! A [`Location`] is read from settings without any I/O, and [`Store::open`] makes the client for it. Keys are always
 //! complete: the caller puts [`Location::key_prefix`] in front. Calls need a Tokio runtime with I/O and time, each has
-//! a deadline, and no error or `Debug` output has a secret.
+//! a timeout, and no error or `Debug` output has a secret.
 
 pub mod aws;
 mod check;
@@ -14,6 +14,7 @@ mod location;
 mod store;
 #[cfg(test)]
 mod tests;
+mod timeout;
 
 pub use content::Content;
 pub use error::{Error, Result};

@@ -1,4 +1,4 @@
-//! The calls of a store. Each ends within its timeout, retries included, and dropping its future cancels it.
+//! The calls of a store. Each fails when it has moved no data for its timeout, and dropping its future cancels it.
 
 use std::fmt;
 use std::ops::Range;
@@ -11,7 +11,7 @@ use futures_util::stream::BoxStream;
 use object_store::UpdateVersion;
 use object_store::path::Path;
 
-use crate::cloud::{self, Cloud};
+use crate::cloud::Cloud;
 use crate::directory::Directory;
 use crate::error::refuse;
 use crate::location::Service;
@@ -70,7 +70,7 @@ impl Store {
         let path = parse_key(key)?;
         let content = content.into();
         match &self.backend {
-            Backend::Cloud(cloud) => self.within(timeout, cloud.put(&path, content)).await,
+            Backend::Cloud(cloud) => cloud.put(&path, content, timeout).await,
             Backend::Directory(directory) => self.within(timeout, directory.put(key, content)).await,
         }
     }
@@ -81,7 +81,7 @@ impl Store {
     }
 
     /// Replaces a small object, or fails with `Conflict`. Equal content can have an equal version, so a writer that
-    /// wants to fence others must change the content.
+    /// wants to fence others must change the content. Alibaba OSS and Tencent COS lack this call.
     pub async fn put_if_unchanged(
         &self,
         key: &str,
@@ -185,21 +185,11 @@ impl Store {
         timeout: Duration,
         call: impl Future<Output = Result<T>>,
     ) -> Result<T> {
-        let limited = async {
-            let outcome = tokio::time::timeout(timeout, call).await;
-            outcome.unwrap_or_else(|_| {
-                let cause = match &self.backend {
-                    Backend::Cloud(cloud) => cloud.explain_timeout(),
-                    Backend::Directory(_) => "Check the disk or the mount.".to_owned(),
-                };
-                let millis = timeout.as_millis();
-                Err(Error::Timeout(format!(
-                    "a call to {} has not finished in {millis} ms. {cause}",
-                    self.location
-                )))
-            })
+        let explain = || match &self.backend {
+            Backend::Cloud(cloud) => cloud.explain_timeout(),
+            Backend::Directory(_) => "Check the disk or the mount.".to_owned(),
         };
-        cloud::with_failure_record(limited).await
+        crate::timeout::within(&self.location, timeout, call, explain).await
     }
 }
 

@@ -17,7 +17,7 @@ use types::Offset;
 
 use super::refusals::refusal;
 use super::reply::Caller;
-use super::{Quorum, Turn, dead_letter_access, envelope, wire};
+use super::{Quorum, Turn, dead_letter_access, envelope, mirrored_topics, wire};
 
 /// The operation of IncrementalAlterConfigs that removes a config.
 const DELETE: i8 = 1;
@@ -27,6 +27,7 @@ const DELETE: i8 = 1;
 pub(super) struct Principal {
     pub name: Arc<str>,
     pub address: IpAddr,
+    pub client_id: Option<Arc<str>>,
     api_key: ApiKey,
     /// `None` if the node has no authorizer, or if the request is the node's own.
     authorizer: Option<Arc<Authorizer>>,
@@ -74,10 +75,20 @@ impl Quorum {
         Principal {
             name,
             address,
+            client_id: self.client_id(caller).cloned(),
             api_key,
             authorizer,
             acls: Arc::clone(&self.newest_image().acls),
             refusals: Refusals::default(),
+        }
+    }
+
+    pub(super) fn client_id<'a>(&'a self, caller: &'a Caller) -> Option<&'a Arc<str>> {
+        match caller {
+            Caller::Shard { context, .. } => context.client_id.as_ref(),
+            Caller::Enveloped(_, _, inner) => inner.client_id.as_ref(),
+            Caller::Connection(call, _) => self.connections.get(&call.connection)?.client_id.as_ref(),
+            Caller::ProducerIds(_) => None,
         }
     }
 
@@ -204,6 +215,7 @@ impl RefusedParts {
         }
         refused.take_mirrored_topics(request, principal);
         refused.take_dead_letters(request, principal, image);
+        refused.0.extend(mirrored_topics::take_refused(request, principal, image));
         refused
     }
 

@@ -38,6 +38,7 @@ mod log;
 pub mod log_report_format;
 mod log_reports;
 mod metrics;
+mod mirrored_topics;
 mod mutation_quota;
 mod network;
 mod open;
@@ -249,6 +250,7 @@ impl Quorum {
             | Event::Stored(_)
             | Event::SchemaChecked(_)
             | Event::ServiceFailures(_)
+            | Event::BackupReport(_)
             | Event::MirrorReport(_) => {}
             Event::ShardDelay { shard, waited_ms, blocked_ms } => {
                 self.own_health.on_shard_delay(shard, waited_ms, blocked_ms);

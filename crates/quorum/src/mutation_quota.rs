@@ -45,17 +45,15 @@ impl Quorum {
     }
 
     fn mutation_limit(&self, caller: &Caller) -> Option<Limit> {
-        let (principal, client_id) = match caller {
+        let principal = match caller {
             Caller::Shard { context, .. } if context.acts_as_node => return None,
-            Caller::Shard { context, .. } => (&context.principal, &context.client_id),
-            Caller::Enveloped(_, _, inner) => (&inner.principal, &inner.client_id),
-            Caller::Connection(call, _) => {
-                let connection = self.connections.get(&call.connection)?;
-                (&connection.principal, &connection.client_id)
-            }
+            Caller::Shard { context, .. } => &context.principal,
+            Caller::Enveloped(_, _, inner) => &inner.principal,
+            Caller::Connection(call, _) => &self.connections.get(&call.connection)?.principal,
             Caller::ProducerIds(_) => return None,
         };
-        Table(&self.loader.head().client_quotas).limit(Kind::Mutation, principal, client_id.as_deref())
+        let client_id = self.client_id(caller).map(|id| &**id);
+        Table(&self.loader.head().client_quotas).limit(Kind::Mutation, principal, client_id)
     }
 
     /// Updates the `controller_mutation_rate` token buckets after client quotas have changed.

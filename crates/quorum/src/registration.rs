@@ -1,7 +1,7 @@
 //! Builds the requests in which this node describes itself to the active controller: broker registration, broker
 //! heartbeat and controller registration.
 
-use metadata::features::{HANDOVERS, LOG_REPORTS, MIRRORS, Release};
+use metadata::features::{HANDOVERS, LOG_REPORTS, MIRRORS, MIRRORS_WITH_TIERING, Release};
 use protocol::Str;
 use protocol::messages::broker_registration_request::{Feature, Listener};
 use protocol::messages::{BrokerHeartbeatRequest, BrokerRegistrationRequest, ControllerRegistrationRequest};
@@ -31,7 +31,7 @@ impl Quorum {
             features: Release::Kafka44
                 .features()
                 .into_iter()
-                .chain([(LOG_REPORTS, 0, 1), (MIRRORS, 0, 1), (HANDOVERS, 0, 1)])
+                .chain([(LOG_REPORTS, 0, 1), (MIRRORS, 0, MIRRORS_WITH_TIERING), (HANDOVERS, 0, 1)])
                 .map(feature)
                 .collect(),
             rack: self.node.rack.as_deref().map(Str::from),

@@ -11,7 +11,7 @@ use crate::kerberos::{Initiating, Initiator};
 use crate::mechanism::{CLIENT_CLASSES, Mechanism, refuse_other_classes};
 use crate::oauth::{OAuthExchange, OAuthLogin};
 use crate::scram::{ScramExchange, ScramLogin};
-use crate::{Error, Properties, plain};
+use crate::{Error, Properties, msk, plain};
 
 /// The credentials of a client. Its connections share it, and with it the salted password or the token.
 pub struct Login {
@@ -29,6 +29,10 @@ enum Credentials {
 impl Login {
     /// Checks the `sasl.*` settings. It does not use the network.
     pub fn new(properties: &Properties) -> Result<Login, Error> {
+        if let Some(tokens) = msk::tokens(properties)? {
+            let credentials = Credentials::OAuth(Arc::new(OAuthLogin::for_msk(tokens)));
+            return Ok(Login { mechanism: Mechanism::OAuthBearer, credentials });
+        }
         let mechanism = Mechanism::of(properties)?;
         refuse_other_classes(properties, CLIENT_CLASSES)?;
         let jaas = Jaas::of(properties)?;
@@ -76,6 +80,11 @@ impl Login {
         self.mechanism.name()
     }
 
+    /// Whether the token is one of MSK's IAM authentication.
+    pub fn is_for_msk(&self) -> bool {
+        matches!(&self.credentials, Credentials::OAuth(login) if login.is_for_msk())
+    }
+
     /// Whether [`Login::begin`] may wait for a token endpoint or a KDC.
     pub fn may_block(&self) -> bool {
         matches!(self.mechanism, Mechanism::OAuthBearer | Mechanism::Gssapi)
@@ -94,7 +103,7 @@ impl Login {
         Ok(Exchange(match &self.credentials {
             Credentials::Plain(message) => State::Plain(Some(message.clone())),
             Credentials::Scram(login) => State::Scram(ScramExchange::new(login.clone(), random_text()?)),
-            Credentials::OAuth(login) => State::OAuth(login.begin()?),
+            Credentials::OAuth(login) => State::OAuth(login.begin(host)?),
             Credentials::Kerberos(initiator) => State::Kerberos(initiator.begin(host)?),
         }))
     }

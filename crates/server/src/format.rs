@@ -63,11 +63,16 @@ pub fn format(config: &StaticConfig, wanted: &Wanted, wall_ms: i64) -> Result<Ve
 }
 
 /// Fails if formatting would refuse the voters or the users. A restore asks before it writes any log.
-pub fn check(config: &StaticConfig, wanted: &Wanted, version: MetadataVersion) -> Result<(), String> {
+/// Returns the records of the users.
+pub fn check(
+    config: &StaticConfig,
+    wanted: &Wanted,
+    version: MetadataVersion,
+) -> Result<Vec<MetadataRecord>, String> {
     check_initial_voters(config, &wanted.first)?;
     let path = metadata_log_directory(config);
     voters(config, &wanted.first, &path, &mut BTreeMap::new())?;
-    crate::format_scram::records(&wanted.scram, version).map(drop)
+    crate::format_scram::records(&wanted.scram, version)
 }
 
 /// As `format`, with these first records of the metadata log instead of the features that `wanted` asks for.

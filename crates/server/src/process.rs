@@ -324,7 +324,7 @@ impl Supervisor {
                         None => self.reconfigure(&properties),
                     }
                 }
-                Notice::ServicesChanged => self.publish_service_failures(),
+                Notice::ServicesChanged => self.publish_service_statuses(),
                 Notice::MirrorReport(report) => {
                     for shard in self.mailboxes.actors().filter(|id| *id != ActorId::Quorum) {
                         self.mailboxes.post(shard, Mail::Event(Event::MirrorReport(Arc::clone(&report))));
@@ -410,14 +410,18 @@ impl Supervisor {
     }
 
     /// The shards answer the health checks of clients.
-    fn publish_service_failures(&self) {
+    fn publish_service_statuses(&self) {
         let statuses = self.handle.iter().flat_map(|node| node.service_statuses());
         let of_services = statuses.filter_map(|(name, status)| Some((name, status.failure?)));
         let of_backups = self.handle.iter().filter_map(|node| Some(("backups", node.backups()?.failure?)));
         let of_mirrors = self.handle.iter().filter_map(|node| Some(("mirrors", node.mirrors()?.failure?)));
         let failures: Arc<[_]> = of_services.chain(of_backups).chain(of_mirrors).collect();
+        let backups = self.handle.as_ref().and_then(|node| node.backups());
         for shard in self.mailboxes.actors().filter(|id| *id != ActorId::Quorum) {
             self.mailboxes.post(shard, Mail::Event(Event::ServiceFailures(Arc::clone(&failures))));
+            if let Some(backups) = &backups {
+                self.mailboxes.post(shard, Mail::Event(Event::BackupReport(Arc::clone(&backups.report))));
+            }
         }
     }
 

@@ -61,6 +61,8 @@ pub struct BackupStatus {
     pub failures: u64,
     /// The last failure, until another backup is complete.
     pub failure: Option<String>,
+    /// What the shards tell clients.
+    pub report: Arc<str>,
 }
 
 /// The last report of the mirror service.
@@ -181,9 +183,10 @@ impl NodeHandle {
     pub fn update_backups(&self, update: impl FnOnce(&mut BackupStatus)) {
         let mut backups = lock(&self.backups);
         let status = backups.get_or_insert_default();
-        let before = status.failure.clone();
+        let before = status.clone();
         update(status);
-        if let Some(notices) = self.notices.get().filter(|_| status.failure != before) {
+        let has_changed = status.failure != before.failure || status.report != before.report;
+        if has_changed && let Some(notices) = self.notices.get() {
             let _ = notices.send(Notice::ServicesChanged);
         }
     }
@@ -200,6 +203,9 @@ impl NodeHandle {
     }
 
     pub(crate) fn attach(&self, notices: mpsc::Sender<Notice>) {
+        if self.backups().is_some() {
+            let _ = notices.send(Notice::ServicesChanged);
+        }
         let _ = self.notices.set(notices);
     }
 

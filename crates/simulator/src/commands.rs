@@ -186,6 +186,10 @@ impl ClientContext<'_> {
 
     /// Encodes and sends a request. Returns its correlation id.
     pub fn send(&mut self, version: i16, request: impl Into<Request>) -> i32 {
+        self.send_as(self.client_id(), version, request)
+    }
+
+    pub fn send_as(&mut self, client_id: Str, version: i16, request: impl Into<Request>) -> i32 {
         let request = request.into();
         let has_no_response = matches!(&request, Request::Produce(produce) if produce.acks == 0);
         let api_key = request.api_key();
@@ -195,7 +199,7 @@ impl ClientContext<'_> {
             api_key: api_key.code(),
             api_version: version,
             correlation_id: correlation,
-            client_id: Some(self.client_id()),
+            client_id: Some(client_id),
         };
         let mut writer = Writer::new();
         header.encode(&mut writer).expect("a header");

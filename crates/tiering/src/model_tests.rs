@@ -137,6 +137,7 @@ fn retention_keeps_its_limits_and_every_record_from_the_new_start() {
             local_start_offset: local_start,
             retention,
             now_ms: 100,
+            epoch_of_copy: None,
         };
         assert_eq!(view.first_existing_offset(), Offset::ZERO, "seed {seed}");
         let start = view.retained_start(&local, end);
@@ -201,6 +202,28 @@ fn a_segment_of_a_lost_leader_does_not_hide_a_deletion() {
         local_start_offset: Offset(4),
         retention: Retention { ms: -1, bytes: -1 },
         now_ms: 0,
+        epoch_of_copy: None,
     };
     assert_eq!(view.first_existing_offset(), Offset(3));
+}
+
+#[test]
+fn a_former_leader_of_a_copy_spares_the_upload_of_its_successor() {
+    let mut remote = RemoteLog::default();
+    remote.apply(Change::Add(segment(Uuid([1; 16]), &[0, 0, 0, 0], 2)));
+    let epochs = epochs_of(&[0, 0], 0);
+    let lineage = Lineage { epochs: &epochs, end_offset: Offset(2) };
+    for (epoch_of_copy, deletions) in [(None, 1), (Some(LeaderEpoch(10)), 0)] {
+        let view = LeaderView {
+            remote: &remote,
+            chain: &Chain::new(&remote, lineage),
+            lineage,
+            start_offset: Offset::ZERO,
+            local_start_offset: Offset::ZERO,
+            retention: Retention { ms: -1, bytes: -1 },
+            now_ms: 0,
+            epoch_of_copy,
+        };
+        assert_eq!(view.unneeded(|_| true).count(), deletions);
+    }
 }

@@ -4,7 +4,7 @@
 use std::ops::Range;
 
 use storage::{Retention, SegmentSummary};
-use types::Offset;
+use types::{LeaderEpoch, Offset};
 
 use crate::chain::{Chain, Lineage};
 use crate::remote_log::RemoteLog;
@@ -19,12 +19,14 @@ pub struct LeaderView<'a> {
     pub local_start_offset: Offset,
     pub retention: Retention,
     pub now_ms: i64,
+    /// The leader's own epoch, if the log is a mirror's copy. Such a log has only the epochs of its source.
+    pub epoch_of_copy: Option<LeaderEpoch>,
 }
 
 impl<'a> LeaderView<'a> {
     /// True if a later leader has uploaded something. This leader must then change nothing.
     pub fn is_outdated(&self) -> bool {
-        let latest = self.lineage.epochs.last().map(|entry| entry.0);
+        let latest = self.epoch_of_copy.or(self.lineage.epochs.last().map(|entry| entry.0));
         self.remote.segments().iter().any(|segment| segment.epochs.last().map(|entry| entry.0) > latest)
     }
 
@@ -107,8 +109,11 @@ impl<'a> LeaderView<'a> {
         let readable_end = self.chain.readable_end(self.start_offset);
         self.remote.segments().iter().filter(move |segment| {
             let is_below_start = segment.end_offset < self.start_offset;
+            let common_end = || self.lineage.common_end(segment);
+            // The epochs of a copy do not show that it has a later leader, which may have uploaded what this log lacks.
+            let may_be_newer = || self.epoch_of_copy.is_some() && common_end() <= Some(segment.end_offset);
             let ends_by =
-                |end| has_all_epochs && self.lineage.common_end(segment).is_none_or(|common| common <= end);
+                |end| has_all_epochs && !may_be_newer() && common_end().is_none_or(|common| common <= end);
             match segment.state {
                 // The records of a lost leader are kept as long as they would have been, since they are the only copy.
                 SegmentState::CopyFinished => {

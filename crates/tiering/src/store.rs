@@ -1,16 +1,17 @@
 //! What a shard asks of the object store. The server and the simulator carry it out.
 
 use std::ops::Range;
+use std::sync::Weak;
 
 use bytes::Bytes;
 use protocol::RecordsPart;
 use records::Batches;
 
-/// A request with its deadline. Exactly one `StoreReply` with the same id follows, unless the node stops.
+/// A request with its timeout. Exactly one `StoreReply` with the same id follows, unless the node stops.
 #[derive(Debug)]
 pub struct StoreCall {
     pub id: u64,
-    /// The call fails with `StoreError::Timeout` after this long, retries included.
+    /// The call fails with `StoreError::Timeout` when it has moved no data for this long.
     pub timeout_ms: i64,
     pub request: StoreRequest,
 }
@@ -20,7 +21,10 @@ pub struct StoreCall {
 pub enum StoreRequest {
     /// Writes the concatenated parts as one object. Success means that it is durable. After an error the object may
     /// exist, or still appear later, but never in part.
-    Put { key: String, parts: Vec<RecordsPart> },
+    ///
+    /// The upload is cancelled when the shard drops `owner`. No time limits a slow upload, so it could otherwise end
+    /// after the next leader has deleted it as abandoned.
+    Put { key: String, parts: Vec<RecordsPart>, owner: Weak<()> },
     /// Reads a range of an object, or all of it. With `is_compressed`, the range consists of whole zstd frames, and the
     /// reply has their content (see `layout::decompress`).
     Get { key: String, range: Option<Range<u64>>, is_compressed: bool },

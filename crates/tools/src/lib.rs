@@ -79,7 +79,8 @@ mod verifiable_producer;
 mod verifiable_share_consumer;
 mod without_effect;
 
-pub use connecting::default_config;
+pub use connecting::{command_config, default_config, without_java_class};
+pub use consume::time_argument;
 pub use features::{print_storage_dependencies, print_version_mapping};
 pub use jobs::progress_line::ProgressLine;
 pub use output::exit_when_output_closes;

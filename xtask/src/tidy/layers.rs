@@ -264,6 +264,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "barnabas-schema-client",
         ],
     ),
+    ("mirror", &["types", "text", "settings", "records", "protocol", "metadata", "mirror-rules", "client"]),
     (
         "backup",
         &[
@@ -274,11 +275,13 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "protocol",
             "storage",
             "metadata",
+            "coordinator",
             "client",
             "object-stores",
+            "mirror-rules",
+            "mirror",
         ],
     ),
-    ("mirror", &["types", "text", "settings", "records", "protocol", "metadata", "mirror-rules", "client"]),
     (
         "barnabas",
         &[

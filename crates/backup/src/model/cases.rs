@@ -13,7 +13,7 @@ use super::world::{COMPACTED, INTERVAL_MS, NAMED_OFFSETS, NODES, Task, World, ad
 use crate::manifest::{Manifest, PartitionId};
 use crate::repository::{Repository, decode};
 use crate::restore::{Directories, Found, Options, Plan};
-use crate::snapshot::{GROUPS_TOPIC, SCHEMAS_TOPIC, SHARES_TOPIC};
+use crate::snapshot::{GROUPS_TOPIC, SCHEMAS_TOPIC, SHARES_TOPIC, TRANSACTIONS_TOPIC};
 use crate::{EncryptionKey, Error, keys};
 
 const STEP_MS: i64 = 4;
@@ -42,6 +42,10 @@ impl Run {
         run
     }
 
+    pub fn restart_writers(&mut self) {
+        self.writers = (0..NODES).map(|node| (node, self.world.writer(node), 0)).collect();
+    }
+
     pub fn repository(&self) -> Repository<World> {
         Repository { bucket: self.world.clone(), key: None }
     }
@@ -66,6 +70,7 @@ impl Run {
     fn change_logs(&mut self) {
         let random = &mut self.random;
         let state = &mut *self.world.0.borrow_mut();
+        state.advance_commits(random);
         let index = random.below(state.topics.len() as u64) as usize;
         let (name, partitions) = state.topics.values_mut().nth(index).unwrap();
         let index = random.below(partitions.len() as u64) as usize;
@@ -120,6 +125,7 @@ impl Run {
                 for _ in 0..10 {
                     partition.append(state.now_ms, &mut self.random);
                 }
+                partition.pin = None;
                 partition.compact(true);
             }
         }
@@ -141,12 +147,12 @@ impl Run {
         Err(format!("no complete backup: {:?}", self.failures().last()))
     }
 
-    fn failures(&self) -> Vec<String> {
+    pub fn failures(&self) -> Vec<String> {
         self.world.0.borrow().statuses.iter().flat_map(|status| status.failures.clone()).collect()
     }
 
     /// Goes on after the bucket was changed from outside.
-    fn restart_checker(&mut self) {
+    pub fn restart_checker(&mut self) {
         self.checker = Checker::default();
     }
 
@@ -162,11 +168,21 @@ impl Run {
 
 fn run_with_faults(random: &mut Random) -> Result<(), String> {
     let mut run = Run::new(random);
+    run.world.0.borrow_mut().create_topic(TRANSACTIONS_TOPIC, 2);
     run.world.0.borrow_mut().has_faults = true;
     run.pass(40 * INTERVAL_MS)?;
     run.world.0.borrow_mut().has_faults = false;
+    // One node that shares its turns with former writers is too slow to copy all partitions.
+    for (_, partitions) in run.world.0.borrow_mut().topics.values_mut() {
+        for (index, partition) in (0..).zip(partitions) {
+            partition.elect(index % NODES);
+        }
+    }
     let first = run.complete_backup()?.summary.number;
     while run.complete_backup()?.kept().any(|kept| kept.number <= first) {}
+    if !(0..10).any(|_| run.complete_backup().unwrap().summary.is_consistent) {
+        return Err("no backup is consistent".to_owned());
+    }
     // Nothing stays forever, also not what failed rounds have left. The next round begins with a sweep.
     let named = run.checker.needed_keys();
     run.complete_backup()?;
@@ -245,7 +261,7 @@ fn a_partition_without_a_leader_holds_up_no_other() {
     assert_eq!(newest.summary.partitions_behind, 1);
     assert!(newest.kept().any(|kept| *kept == complete), "the last complete backup does not expire");
     assert_eq!(
-        run.world.0.borrow().statuses.last().unwrap().newest.unwrap().complete_ms,
+        run.world.0.borrow().statuses.last().unwrap().newest.as_ref().unwrap().complete_ms,
         Some(complete.time_ms)
     );
     assert!(run.failures().last().unwrap().contains("the partition has no leader"));

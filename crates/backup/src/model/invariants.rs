@@ -44,6 +44,13 @@ impl Checker {
                 checked
                     .map_err(|problem| format!("backup {number}, {}: {problem}", manifest.name_of(*id)))?;
             }
+            if manifest.summary.is_consistent {
+                world
+                    .0
+                    .borrow()
+                    .check_commits(&manifest)
+                    .map_err(|problem| format!("backup {number}: {problem}"))?;
+            }
             self.newest = Some(manifest);
         }
         let mut state = world.0.borrow_mut();

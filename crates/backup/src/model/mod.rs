@@ -2,7 +2,9 @@
 //! faults: crashes, stalls, failed calls, lost responses, late writes, elections, retention and compaction.
 
 mod cases;
+mod faults;
 mod invariants;
 mod partition;
 mod restores;
+mod transactions;
 mod world;

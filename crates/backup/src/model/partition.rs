@@ -1,6 +1,7 @@
 //! A simulated partition, which remembers every record that it ever had.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 
 use platform::Random;
 use records::{Batch, BatchBuilder, BatchOptions, Compression, retain};
@@ -21,7 +22,11 @@ pub struct Partition {
     pub history: Vec<(Entry, i64)>,
     /// The histories before unclean elections.
     pub lost_histories: Vec<Vec<(Entry, i64)>>,
-    epochs: Vec<i32>,
+    pub epochs: Vec<i32>,
+    /// The offsets at the time of a backup's pin.
+    pub pin: Option<Range<i64>>,
+    /// Of a coordinator: the token of a hold, and the end of its lease.
+    pub hold: Option<(i64, i64)>,
     cleaned_to: i64,
 }
 
@@ -59,13 +64,15 @@ impl Partition {
 
     pub fn elect(&mut self, leader: i32) {
         self.leader = leader;
+        self.pin = None;
+        self.hold = None;
         self.epoch += 1;
     }
 
     /// Loses the last batches, as an unclean election does.
     pub fn lose(&mut self, count: u64) {
         self.lost_histories.push(self.history.clone());
-        self.epoch += 1;
+        self.elect(self.leader);
         for _ in 0..count {
             let base = self.batches.last().map(|last| Batch::exact(last).unwrap().base_offset().0);
             let Some(base) = base.filter(|base| *base >= self.start_offset.max(self.cleaned_to)) else {
@@ -79,11 +86,15 @@ impl Partition {
 
     pub fn delete_before(&mut self, offset: i64) {
         self.start_offset = self.start_offset.max(offset);
+        let offset = self.pin.as_ref().map_or(offset, |pin| pin.start);
         self.batches.retain(|batch| Batch::exact(batch).unwrap().next_offset().0 > offset);
     }
 
     /// Cleans all batches but the last, which stands for the active segment.
     pub fn compact(&mut self, removes_tombstones: bool) {
+        if self.pin.as_ref().is_some_and(|pin| pin.end < self.end_offset()) {
+            return;
+        }
         let Some(active) = self.batches.pop() else { return };
         self.cleaned_to = self.cleaned_to.max(Batch::exact(&active).unwrap().base_offset().0);
         let clean = &self.history[..self.cleaned_to as usize];
@@ -101,14 +112,18 @@ impl Partition {
         self.batches.push(active);
     }
 
-    pub fn fetch(&self, offset: i64, last_epoch: i32, count: usize) -> Fetched {
+    pub fn fetch(&self, offset: i64, last_epoch: i32, count: usize, is_pinned: bool) -> Fetched {
+        let kept = match &self.pin {
+            Some(pin) if is_pinned => pin.clone(),
+            _ => self.start_offset..self.end_offset(),
+        };
         let end_offset = self.epochs.partition_point(|epoch| *epoch <= last_epoch) as i64;
         let epoch = self.epochs[..end_offset as usize].last().map_or(last_epoch, |epoch| *epoch);
         let has_diverged = last_epoch >= 0 && (epoch < last_epoch || end_offset < offset);
-        if offset >= self.start_offset && has_diverged {
+        if offset >= kept.start && has_diverged {
             return Fetched::Diverged { epoch, end_offset };
         }
-        if offset < self.start_offset || offset > self.end_offset() {
+        if offset < kept.start || offset > self.end_offset() {
             return Fetched::OutOfRange;
         }
         let later = self.batches.iter().filter(|batch| Batch::exact(batch).unwrap().next_offset().0 > offset);
@@ -117,7 +132,8 @@ impl Partition {
         bytes.extend([0; 5]);
         Fetched::Batches {
             bytes: bytes.into(),
-            log_start_offset: self.start_offset,
+            log_start_offset: kept.start,
+            last_stable_offset: kept.end,
             high_watermark: self.end_offset(),
         }
     }

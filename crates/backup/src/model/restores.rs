@@ -119,3 +119,55 @@ fn the_plan_of_an_incomplete_backup_names_the_last_complete_one() {
     let advice = format!("The last complete one before it is --backup {}", complete.summary.number);
     assert!(warnings.last().unwrap().ends_with(&advice), "{warnings:?}");
 }
+
+#[test]
+fn a_restore_skips_only_the_damaged_offsets() {
+    let mut run = Run::with_long_retention(5);
+    run.pass(6 * INTERVAL_MS).unwrap();
+    let mut plan = plan(&run.complete_backup().unwrap(), &["plain"]);
+    let intact_id = plan.cluster_id.clone();
+    let extents = plan.partition("plain", 1).unwrap().copy.extents.clone();
+    let [.., before, last] = &extents[..] else { panic!("too few extents") };
+    run.world.0.borrow_mut().objects.remove(&crate::keys::data(last.object));
+    block_on(plan.skip_damage(&run.repository(), &|_| {})).unwrap();
+    let loss = format!("plain-1 lacks the offsets {} to {},", before.end_offset, last.end_offset - 1);
+    assert_eq!(plan.losses().map(|text| text.starts_with(&loss)).collect::<Vec<_>>(), [true]);
+    assert_ne!(plan.cluster_id, intact_id);
+    let file_system = Arc::new(MemoryFileSystem::new(0));
+    restore(&run, &plan, &directories(&file_system, &["/a"])).unwrap();
+    assert_eq!(logs(&file_system)["plain-1"].1, last.end_offset);
+}
+
+#[test]
+fn a_young_topic_is_found_after_a_producer_has_created_it_again() {
+    let mut run = Run::with_long_retention(7);
+    let mut numbers = Vec::new();
+    for _ in 0..2 {
+        run.pass_unchecked(4 * INTERVAL_MS);
+        numbers.push(block_on(run.repository().backup(None)).unwrap().summary.number);
+        run.world.0.borrow_mut().topics.retain(|_, (name, _)| *name != "young");
+        run.world.0.borrow_mut().create_topic("young", 1);
+    }
+    run.pass_unchecked(12 * INTERVAL_MS);
+    let newest = block_on(run.repository().backup(None)).unwrap();
+    let found = block_on(run.repository().last_backup_with(&newest, "young")).unwrap().unwrap();
+    // The next round may have begun before the deletion.
+    assert!((numbers[1]..=numbers[1] + 1).contains(&found));
+}
+
+#[test]
+fn stricter_defaults_of_the_new_node_get_a_warning() {
+    let mut run = Run::with_long_retention(6);
+    run.pass(INTERVAL_MS).unwrap();
+    let plan = plan(&run.complete_backup().unwrap(), &[]);
+    for (key, value, without_retention, count) in [
+        ("log.retention.hours", "1", false, 1),
+        ("log.retention.hours", "1", true, 0),
+        ("log.retention.hours", "8760", false, 0),
+        ("log.retention.bytes", "1", false, 1),
+        ("log.cleanup.policy", "compact", true, 1),
+    ] {
+        let node = [(key.to_owned(), value.to_owned())].into();
+        assert_eq!(plan.retention_warnings(0, &node, without_retention).len(), count, "{key}={value}");
+    }
+}

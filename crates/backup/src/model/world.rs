@@ -9,6 +9,8 @@ use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
 use bytes::Bytes;
+use coordinator::transaction::cut::Commits;
+use futures_util::future::join_all;
 use metadata::controller::bootstrap_records;
 use metadata::features::MetadataVersion;
 use metadata::image::MetadataImage;
@@ -17,11 +19,12 @@ use protocol::records::metadata::{ConfigRecord, PartitionRecord, RegisterBrokerR
 use types::Uuid;
 
 use super::partition::Partition;
+use super::transactions::Commit;
 use crate::error::{Error, Result};
 use crate::manifest::PartitionId;
 use crate::snapshot::IDENTITY_TOPIC;
-use crate::source::{Fetched, Location, Source};
-use crate::{Bucket, Settings, Status, WritableBucket, Writer};
+use crate::source::{End, Fetched, Location, Source};
+use crate::{Bucket, Settings, SpecialTopics, Status, WritableBucket, Writer};
 
 pub const NODES: i32 = 2;
 pub const INTERVAL_MS: i64 = 1000;
@@ -45,9 +48,17 @@ pub struct State {
     pub late_writes: Vec<(String, Option<Bytes>, bool)>,
     pub topics: BTreeMap<Uuid, (&'static str, Vec<Partition>)>,
     pub deleted_topics: BTreeMap<Uuid, (&'static str, Vec<Partition>)>,
+    /// In the order of their decisions.
+    pub commits: Vec<Commit>,
     pub statuses: Vec<Status>,
     /// The topic of each fetch.
     pub fetches: Vec<String>,
+    pub special: SpecialTopics,
+    /// Of all brokers.
+    pub incarnation_id: Uuid,
+    pub interval_ms: i64,
+    /// Uploads that have these bytes fail.
+    pub refused_content: Option<Vec<u8>>,
 }
 
 #[derive(Clone)]
@@ -77,10 +88,10 @@ impl State {
         self.has_faults && self.random.one_in(one_in)
     }
 
-    fn partition(&mut self, location: &Location) -> Result<&Partition> {
+    pub fn partition(&mut self, location: &Location) -> Result<&mut Partition> {
         let fails = self.fails(60);
-        let topic = self.topics.get(&location.id.0.topic_id);
-        let found = topic.map(|(_, partitions)| &partitions[location.id.0.partition as usize]);
+        let topic = self.topics.get_mut(&location.id.0.topic_id);
+        let found = topic.map(|(_, partitions)| &mut partitions[location.id.0.partition as usize]);
         let found = found.filter(|partition| partition.epoch == location.leader_epoch && !fails);
         found.ok_or_else(|| Error::Cluster("not the leader".to_owned()))
     }
@@ -101,8 +112,13 @@ impl World {
             late_writes: Vec::new(),
             topics: BTreeMap::new(),
             deleted_topics: BTreeMap::new(),
+            commits: Vec::new(),
             statuses: Vec::new(),
             fetches: Vec::new(),
+            special: SpecialTopics::default(),
+            incarnation_id: Uuid([0; 16]),
+            interval_ms: INTERVAL_MS,
+            refused_content: None,
         };
         for (name, partitions) in [("plain", 3), (COMPACTED, 2), ("_schemas", 1)] {
             state.create_topic(name, partitions);
@@ -114,7 +130,8 @@ impl World {
         let settings = Settings {
             node_id,
             node_properties: Default::default(),
-            interval_ms: INTERVAL_MS,
+            interval_ms: self.0.borrow().interval_ms,
+            special: self.0.borrow().special.clone(),
             retention_ms: self.0.borrow().retention_ms,
             object_bytes: 2000,
         };
@@ -133,6 +150,22 @@ impl World {
         let outcome = read(&mut self.0.borrow_mut());
         pause().await;
         if self.0.borrow_mut().fails(100) { Err(Error::Store("timeout".to_owned())) } else { Ok(outcome) }
+    }
+
+    /// The calls arrive at different times.
+    async fn call_each<T>(
+        &self,
+        locations: &[Location],
+        call: impl Fn(&mut State, &Location) -> Result<T>,
+    ) -> Result<BTreeMap<PartitionId, T>> {
+        let calls = locations.iter().map(async |location| {
+            let delay = self.0.borrow_mut().random.below(3);
+            for _ in 0..delay {
+                pause().await;
+            }
+            Ok((location.id, call(&mut self.0.borrow_mut(), location)?))
+        });
+        join_all(calls).await.into_iter().collect()
     }
 
     async fn write(&self, key: &str, bytes: Option<Bytes>, is_conditional: bool) -> Result<bool> {
@@ -193,6 +226,10 @@ impl Bucket for World {
 
 impl WritableBucket for World {
     async fn put(&self, key: &str, bytes: Bytes) -> Result<()> {
+        let refused = self.0.borrow().refused_content.clone();
+        if refused.is_some_and(|content| bytes.windows(content.len()).any(|window| window == content)) {
+            return Err(Error::Store("slow down".to_owned()));
+        }
         self.write(key, Some(bytes), false).await.map(drop)
     }
 
@@ -231,8 +268,15 @@ impl Source for World {
     async fn metadata(&self) -> Result<MetadataImage> {
         self.read(|state| {
             let mut records = bootstrap_records(MetadataVersion::LATEST_PRODUCTION);
-            let broker =
-                |broker_id| RegisterBrokerRecord { broker_id, fenced: false, ..Default::default() }.into();
+            let broker = |broker_id| {
+                RegisterBrokerRecord {
+                    broker_id,
+                    incarnation_id: state.incarnation_id,
+                    fenced: false,
+                    ..Default::default()
+                }
+                .into()
+            };
             records.extend((0..NODES).map(broker).collect::<Vec<_>>());
             records.push(TopicRecord { name: IDENTITY_TOPIC.into(), topic_id: state.identity }.into());
             for (topic_id, (name, partitions)) in &state.topics {
@@ -274,6 +318,33 @@ impl Source for World {
         .await?
     }
 
+    async fn pin(&self, locations: &[Location], ms: i64) -> Result<BTreeMap<PartitionId, Range<i64>>> {
+        let pin = |state: &mut State, location: &Location| {
+            let partition = state.partition(location)?;
+            let offsets = partition.start_offset..partition.end_offset();
+            partition.pin = (ms > 0).then(|| partition.pin.clone().unwrap_or(offsets.clone()));
+            Ok(offsets)
+        };
+        self.call_each(locations, pin).await
+    }
+
+    async fn ends(&self, locations: &[Location]) -> Result<BTreeMap<PartitionId, End>> {
+        let end = |state: &mut State, location: &Location| {
+            let partition = state.partition(location)?;
+            Ok(End {
+                offset: partition.end_offset(),
+                last_epoch: partition.epochs.last().copied().unwrap_or(-1),
+            })
+        };
+        self.call_each(locations, end).await
+    }
+
+    async fn commits(&self, coordinators: &[Location], command: Commits) -> Result<BTreeSet<i64>> {
+        let lists =
+            self.call_each(coordinators, |state, location| state.run_commits(location, command)).await?;
+        Ok(lists.into_values().flatten().collect())
+    }
+
     async fn fetch(&self, location: &Location, offset: i64, last_epoch: i32, _: bool) -> Result<Fetched> {
         let fetch = |state: &mut State| {
             state.fetches.push(location.topic.to_string());
@@ -281,7 +352,9 @@ impl Source for World {
                 return Ok(Fetched::Throttled);
             }
             let count = 1 + state.random.below(6) as usize;
-            state.partition(location).map(|partition| partition.fetch(offset, last_epoch, count))
+            state
+                .partition(location)
+                .map(|partition| partition.fetch(offset, last_epoch, count, location.is_pinned))
         };
         self.read(fetch).await?
     }

@@ -9,7 +9,7 @@ use records::{Batch, Compression, Record, retain};
 use super::Plan;
 use crate::snapshot::{GROUPS_TOPIC, SHARES_TOPIC};
 
-const BATCH_BYTES_MAX: usize = 1 << 30;
+pub const BATCH_BYTES_MAX: usize = 1 << 30;
 
 /// The batch with lowered offsets, or `None` if it stays as it is.
 pub fn lowered(plan: &Plan, topic: &str, batch: &Batch<'_>) -> Result<Option<Vec<u8>>, String> {

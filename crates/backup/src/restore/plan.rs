@@ -8,6 +8,7 @@ use aws_lc_rs::digest::{SHA256, digest};
 use metadata::configs::{Properties, TopicConfig};
 use metadata::features::MetadataVersion;
 use metadata::image::{ConfigResource, MetadataImage, NO_LEADER, Topic, UNASSIGNED};
+use mirror_rules::state::Key;
 use protocol::Str;
 use protocol::records::metadata::{ConfigRecord, MetadataRecord, PartitionRecord, ProducerIdsRecord};
 use storage::LogConfig;
@@ -17,7 +18,7 @@ use types::{TopicPartition, Uuid};
 use super::placement::{Broker, Placement};
 use crate::error::{Error, Result};
 use crate::manifest::{LogCopy, Manifest, PartitionId};
-use crate::snapshot::{GROUPS_TOPIC, SCHEMAS_TOPIC, SHARES_TOPIC, is_backed_up};
+use crate::snapshot::{GROUPS_TOPIC, is_backed_up};
 
 /// The original has run on after its backup. Clients ignore leader epochs below those that they have seen, and a
 /// producer id that is used twice would make new records look like duplicates.
@@ -33,7 +34,7 @@ pub struct Options {
     /// Empty means all. Groups and schemas are always restored.
     pub topics: BTreeSet<String>,
     pub without_tiering: bool,
-    /// Sets `retention.ms=-1`, or the new cluster would at once delete the records that have expired since the backup.
+    /// Turns retention off, or the new cluster would at once delete the records that have expired since the backup.
     pub without_retention: bool,
 }
 
@@ -44,6 +45,8 @@ pub struct PlannedPartition {
     pub(crate) id: PartitionId,
     pub(crate) leader_epoch: i32,
     pub(crate) copy: LogCopy,
+    /// The offsets that `Plan::skip_damage` has left out.
+    pub missing: Vec<std::ops::Range<i64>>,
 }
 
 impl PlannedPartition {
@@ -72,7 +75,7 @@ pub struct Plan {
 impl Plan {
     pub fn new(manifest: Arc<Manifest>, mut options: Options) -> Result<Plan> {
         options.brokers.sort();
-        check(&manifest.metadata.image, &options)?;
+        check(&manifest, &options)?;
         let mut plan = Plan {
             cluster_id: cluster_id(&manifest, &options),
             partitions: partitions(&manifest, &options),
@@ -82,8 +85,46 @@ impl Plan {
             warnings: Vec::new(),
         };
         plan.add_records(&options);
+        let excluded = plan.manifest.excluded_topics().join(", ");
+        if !excluded.is_empty() && options.topics.is_empty() {
+            plan.warnings.push(format!(
+                "these topics are restored empty, because of barnabas.backup.exclude.topics: {excluded}"
+            ));
+        }
+        plan.warnings.extend(plan.unfinished_restores());
+        plan.warnings.extend(plan.manifest.consistency_warning());
         plan.warnings.extend(incomplete_warning(&plan.manifest));
         Ok(plan)
+    }
+
+    /// The plan for `TopicRestore`. It has only the partitions that are read, so faults of others do not concern it.
+    pub fn of_topic(manifest: Arc<Manifest>, topic: &str, with_groups: bool) -> Result<Plan> {
+        // The cluster places the replicas itself, so any broker will do.
+        let brokers = vec![Broker { id: 0, rack: None }];
+        let options = Options { brokers, topics: [topic.to_owned()].into(), ..Options::default() };
+        let mut plan = Plan::new(manifest, options)?;
+        plan.partitions
+            .retain(|name, _| &*name.topic == topic || with_groups && &*name.topic == GROUPS_TOPIC);
+        plan.warnings = plan.unfinished_restores();
+        plan.warnings.extend(plan.manifest.consistency_warning());
+        for planned in plan.partitions.values() {
+            let backup = plan.manifest.partitions.get(&planned.id);
+            if let Some(problem) = backup.and_then(|backup| backup.problem.as_ref()) {
+                let end = planned.offsets().end;
+                plan.warnings
+                    .push(format!("the backup of {} ends early, at offset {end}: {problem}", planned.name));
+            }
+        }
+        Ok(plan)
+    }
+
+    fn unfinished_restores(&self) -> Vec<String> {
+        let topics = self.topics().into_iter().filter(|topic| self.manifest.is_being_restored(topic));
+        topics
+            .map(|topic| {
+                format!("{topic} may lack records, because it was being restored during this backup")
+            })
+            .collect()
     }
 
     pub fn metadata_version(&self) -> MetadataVersion {
@@ -118,19 +159,7 @@ impl Plan {
         &self.manifest.metadata.image
     }
 
-    /// The topics whose `retention.ms` is shorter than the age of the backup. `node` has the node's properties.
-    pub fn expired_topics(&self, now_ms: i64, node: &Properties) -> BTreeSet<&str> {
-        let age_ms = now_ms.saturating_sub(self.manifest.summary.time_ms);
-        let with_records = self.partitions.values().filter(|planned| planned.bytes() > 0);
-        let mut topics: BTreeSet<&str> = with_records.map(|planned| &*planned.name.topic).collect();
-        topics.retain(|topic| {
-            let config = self.topic_config(topic, node);
-            config.cleanup_policy.delete && (0..age_ms).contains(&config.retention_ms)
-        });
-        topics
-    }
-
-    fn topic_config(&self, topic: &str, node: &Properties) -> TopicConfig {
+    pub(super) fn topic_config(&self, topic: &str, node: &Properties) -> TopicConfig {
         let own = self.image().properties(&ConfigResource::topic(topic));
         TopicConfig::effective(own, self.image().layers(-1, node))
     }
@@ -158,7 +187,9 @@ impl Plan {
             let restored = match record {
                 MetadataRecord::RegisterBroker(_) | MetadataRecord::RegisterController(_) => None,
                 MetadataRecord::ProducerIds(_) => None,
-                MetadataRecord::Topic(topic) => is_wanted(&topic.name, options).then(|| topic.into()),
+                MetadataRecord::Topic(topic) => {
+                    is_wanted(&topic.name, options, &manifest).then(|| topic.into())
+                }
                 MetadataRecord::Partition(old) => {
                     let topic = image.topics.by_id(old.topic_id).map(|topic| topic.name.as_str());
                     let Some(planned) = topic.and_then(|topic| self.partition(topic, old.partition_id))
@@ -176,14 +207,16 @@ impl Plan {
             self.records.extend(restored);
         }
         if options.without_retention {
-            for topic in image.topics.iter().filter(|topic| is_wanted(&topic.name, options)) {
-                let config = ConfigRecord {
-                    resource_type: ConfigResource::TOPIC,
-                    resource_name: topic.name.clone(),
-                    name: Str::from_static("retention.ms"),
-                    value: Some(Str::from_static("-1")),
-                };
-                self.records.push(config.into());
+            for topic in image.topics.iter().filter(|topic| is_wanted(&topic.name, options, &manifest)) {
+                for name in ["retention.ms", "retention.bytes"] {
+                    let config = ConfigRecord {
+                        resource_type: ConfigResource::TOPIC,
+                        resource_name: topic.name.clone(),
+                        name: Str::from_static(name),
+                        value: Some(Str::from_static("-1")),
+                    };
+                    self.records.push(config.into());
+                }
             }
         }
         let next_producer_id = image.next_producer_id.saturating_add(PRODUCER_ID_STEP);
@@ -202,12 +235,17 @@ impl Plan {
         let name = config.name.as_str();
         // Reassignments end with the old cluster, and so do their throttles.
         let is_throttle = name.ends_with(".replication.throttled.replicas");
-        if is_topic && !is_wanted(&resource.name, options) || resource.is_balancer_state() || is_throttle {
+        if is_topic && !is_wanted(&resource.name, options, &self.manifest)
+            || resource.is_balancer_state()
+            || is_throttle
+        {
             return None;
         }
         if resource.is_mirrors() {
             let warning = "mirrors are not restored, so their topics accept producers".to_owned();
-            if !self.warnings.contains(&warning) {
+            // A former copy, such as a restored topic, keeps its entry after its mirror is deleted.
+            let is_of_mirror = matches!(Key::parse(name), Some(Key::Setting { .. }));
+            if is_of_mirror && !self.warnings.contains(&warning) {
                 self.warnings.push(warning);
             }
             return None;
@@ -238,7 +276,13 @@ impl Plan {
     }
 }
 
-fn check(image: &MetadataImage, options: &Options) -> Result<()> {
+fn check(manifest: &Manifest, options: &Options) -> Result<()> {
+    let image = &manifest.metadata.image;
+    if let Some(name) = manifest.excluded_topics().into_iter().find(|name| options.topics.contains(*name)) {
+        return Err(Error::Refused(format!(
+            "barnabas.backup.exclude.topics has left the records of '{name}' out of this backup"
+        )));
+    }
     if let Some(pair) = options.brokers.windows(2).find(|pair| pair[0].id == pair[1].id) {
         return Err(Error::Refused(format!("broker {} is listed twice", pair[0].id)));
     }
@@ -269,9 +313,9 @@ fn incomplete_warning(manifest: &Manifest) -> Option<String> {
     })
 }
 
-fn is_wanted(topic: &str, options: &Options) -> bool {
+fn is_wanted(topic: &str, options: &Options, manifest: &Manifest) -> bool {
     let is_chosen = options.topics.is_empty() || options.topics.contains(topic);
-    is_backed_up(topic) && (is_chosen || matches!(topic, GROUPS_TOPIC | SHARES_TOPIC | SCHEMAS_TOPIC))
+    is_backed_up(topic) && (is_chosen || manifest.special.is_essential(topic))
 }
 
 fn cluster_id(manifest: &Manifest, options: &Options) -> String {
@@ -284,7 +328,11 @@ fn cluster_id(manifest: &Manifest, options: &Options) -> String {
         options.without_tiering,
         options.without_retention,
     );
-    let hash = digest(&SHA256, &serde_json::to_vec(&inputs).expect("the options are strings and numbers"));
+    id_of(&inputs)
+}
+
+pub(super) fn id_of(inputs: &impl serde::Serialize) -> String {
+    let hash = digest(&SHA256, &serde_json::to_vec(inputs).expect("the options are strings and numbers"));
     let mut id = *hash.as_ref().first_chunk::<16>().expect("SHA-256 has 32 bytes");
     // The text then begins with a letter. Command lines would take a dash for an option.
     id[0] &= 0x7f;
@@ -292,7 +340,7 @@ fn cluster_id(manifest: &Manifest, options: &Options) -> String {
 }
 
 fn partitions(manifest: &Manifest, options: &Options) -> BTreeMap<TopicPartition, PlannedPartition> {
-    let wanted = |topic: &&Arc<Topic>| is_wanted(&topic.name, options);
+    let wanted = |topic: &&Arc<Topic>| is_wanted(&topic.name, options, manifest);
     let mut all = Vec::new();
     for topic in manifest.metadata.image.topics.iter().filter(wanted) {
         for (index, old) in &topic.partitions {
@@ -303,6 +351,7 @@ fn partitions(manifest: &Manifest, options: &Options) -> BTreeMap<TopicPartition
                 id,
                 leader_epoch: old.leader_epoch.saturating_add(LEADER_EPOCH_STEP),
                 copy: manifest.partitions.get(&id).map(|backup| backup.copy.clone()).unwrap_or_default(),
+                missing: Vec::new(),
             });
         }
     }

@@ -1,26 +1,35 @@
 //! Brings the copy of one partition up to date, from where the last backup ends.
 //!
 //! A copy is begun again from the log start if it cannot be continued safely: retention has overtaken it, or the
-//! cleaner has removed records that it has not seen, which may include a tombstone or a transaction's marker.
+//! cleaner has removed records that it has not seen, and that were old enough to include a tombstone or a marker.
 
+use std::ops::Range;
+
+use futures_util::{StreamExt, TryStreamExt, stream};
 use records::{Batch, Batches};
 
 use super::Settings;
+use super::cut::{Cut, PartitionCut};
 use super::packer::Packer;
+use crate::bucket::Bucket;
 use crate::error::{Error, Result};
 use crate::manifest::{Extent, LogCopy, PartitionBackup};
+use crate::repository::Repository;
 use crate::source::{Fetched, Location, Source};
 
-/// This many small extents in a row are read from the log again as one, so that a manifest stays small.
+/// This many small extents in a row are written again as one, so that a manifest stays small.
 const MERGE_COUNT: usize = 16;
 /// The default of `delete.retention.ms`. A copy that takes longer can miss a tombstone, as any consumer can.
 const DRAFT_AGE_MAX_MS: i64 = 86_400_000;
 const UNFINISHED: &str = "the copy has not reached the end of the log yet";
-const RESTARTS_MAX: u32 = 4;
+/// The first attempt continues the last backup, and the second begins at the pin. Later ones do without the pin.
+const PINNED_ATTEMPTS: u32 = 2;
+const RESTARTS_MAX: u32 = 5;
 const STALL_TIMEOUT_MS: i64 = 30_000;
 const STALL_BACKOFF_MS: i64 = 20;
 
-pub struct Copier<'a, S> {
+pub struct Copier<'a, S, B> {
+    pub repository: &'a Repository<B>,
     pub source: &'a S,
     pub settings: &'a Settings,
     pub packer: Packer<'a>,
@@ -28,6 +37,7 @@ pub struct Copier<'a, S> {
     pub time_ms: i64,
     /// After this monotonic time, each partition copies only a little. The next backup continues from there.
     pub deadline_ms: i64,
+    pub cut: Option<&'a Cut>,
 }
 
 /// A copy while it grows. The packer has its batches from the last extent to `offset`.
@@ -37,6 +47,8 @@ struct Progress {
     last_epoch: i32,
     /// False if the copy continues one that was finished earlier.
     may_have_gaps: bool,
+    /// During these wall times, the cleaner cannot have removed a tombstone or a marker after the end of such a copy.
+    harmless_gaps_ms: Range<i64>,
 }
 
 enum Ending {
@@ -46,11 +58,15 @@ enum Ending {
     Restart,
 }
 
-impl<S: Source> Copier<'_, S> {
+impl<S: Source, B: Bucket> Copier<'_, S, B> {
     pub async fn copy(&mut self, location: &Location, base: &PartitionBackup) -> Result<PartitionBackup> {
         let copied = self.try_copy(location, base).await;
         self.packer.discard();
         copied
+    }
+
+    fn cut_of(&self, location: &Location) -> Option<PartitionCut> {
+        self.cut?.get(&location.id).copied()
     }
 
     async fn try_copy(&mut self, location: &Location, base: &PartitionBackup) -> Result<PartitionBackup> {
@@ -62,8 +78,15 @@ impl<S: Source> Copier<'_, S> {
             return Ok(PartitionBackup { problem: Some(UNFINISHED.to_owned()), ..base.clone() });
         }
         let mut continued = self.continuation(location, base);
-        for _ in 0..RESTARTS_MAX {
-            let log = self.source.offsets(location).await?;
+        for attempt in 0..RESTARTS_MAX {
+            let mut log = self.source.offsets(location).await?;
+            let mut target = log.end;
+            if let Some(cut) = self.cut_of(location) {
+                target = target.min(cut.end.offset);
+                if attempt < PINNED_ATTEMPTS {
+                    log.start = log.start.min(cut.start_offset);
+                }
+            }
             let usable = continued
                 .take()
                 .filter(|progress| progress.offset >= log.start && progress.copy.consistent_from <= log.end);
@@ -71,11 +94,16 @@ impl<S: Source> Copier<'_, S> {
                 let copy = LogCopy { start_offset: log.start, begun_ms: self.time_ms, ..LogCopy::default() };
                 Progress::after(copy, true)
             });
+            // A fetch reports an earlier start if an earlier pin is left.
+            progress.copy.start_offset = progress.copy.start_offset.max(log.start);
+            if !progress.may_have_gaps && merges_from_bucket(location) {
+                self.merge_from_bucket(&mut progress).await;
+            }
             // A merge is finished in any case, or a slow backup would lose ground.
             let floor = if progress.may_have_gaps { 0 } else { base.copy.end_offset() };
-            match self.extend(location, &mut progress, floor, log.end).await? {
+            match self.extend(location, &mut progress, floor, target).await? {
                 Ending::Restart => self.packer.discard(),
-                ending => return Ok(self.finish(progress, matches!(ending, Ending::CaughtUp), base)),
+                ending => return Ok(self.finish(location, progress, ending, base)),
             }
         }
         Err(Error::Cluster("retention deletes its records faster than they can be copied".to_owned()))
@@ -98,8 +126,36 @@ impl<S: Source> Copier<'_, S> {
         if location.is_compacted && (has_doubled || is_old) {
             return None;
         }
-        copy.extents.truncate(first_to_merge(&copy.extents, self.settings.small_extent_bytes()));
-        (!copy.extents.is_empty()).then(|| Progress::after(copy, false))
+        if !merges_from_bucket(location) {
+            copy.extents.truncate(first_to_merge(&copy.extents, self.settings.small_extent_bytes()));
+        }
+        let mut progress = Progress::after(copy, false);
+        if location.is_compacted
+            && let Some(as_of_ms) = base.as_of_ms
+        {
+            // All later records were committed after `as_of_ms`. Half of the time is left for clocks that differ.
+            let safe_ms = base.delete_retention_ms.min(location.delete_retention_ms) / 2;
+            progress.harmless_gaps_ms = as_of_ms..as_of_ms.saturating_add(safe_ms);
+        }
+        (!progress.copy.extents.is_empty()).then_some(progress)
+    }
+
+    /// Moves the last small extents into the packer. A later backup does that if time is short or a read fails.
+    async fn merge_from_bucket(&mut self, progress: &mut Progress) {
+        if self.source.monotonic_ms() >= self.deadline_ms - self.settings.interval_ms / 2 {
+            return;
+        }
+        let extents = &mut progress.copy.extents;
+        let first = first_to_merge(extents, self.settings.small_extent_bytes());
+        let reads = stream::iter(&extents[first..]).map(|extent| self.repository.batches(extent));
+        let Ok(pieces) = reads.buffered(MERGE_COUNT).try_collect::<Vec<_>>().await else { return };
+        for (old, bytes) in extents.split_off(first).into_iter().zip(pieces) {
+            self.packer.append(&bytes);
+            if self.packer.is_full() {
+                extents.extend(self.packer.end_extent(old.end_offset, old.last_epoch));
+                self.packer.end_object().await;
+            }
+        }
     }
 
     /// Fetches up to `target`, or until the deadline if `floor` is reached.
@@ -112,6 +168,7 @@ impl<S: Source> Copier<'_, S> {
     ) -> Result<Ending> {
         let mut stalls_at_ms = self.source.monotonic_ms() + STALL_TIMEOUT_MS;
         let mut fetched_bytes = 0;
+        let cut = self.cut_of(location);
         loop {
             let offset = progress.offset;
             let waits = offset < target.max(progress.copy.consistent_from);
@@ -133,10 +190,17 @@ impl<S: Source> Copier<'_, S> {
                     }
                     continue;
                 }
-                Fetched::Batches { bytes, log_start_offset, high_watermark } => {
+                Fetched::Batches { bytes, log_start_offset, last_stable_offset, high_watermark } => {
                     fetched_bytes += bytes.len() as u64;
-                    progress.copy.start_offset = progress.copy.start_offset.max(log_start_offset);
-                    if !self.append(progress, &bytes, high_watermark).await? {
+                    progress.follow_start(log_start_offset, cut);
+                    let replaced_below = match cut {
+                        // The cleaner has used only records whose transactions had ended at the cut.
+                        Some(cut) if last_stable_offset <= cut.last_stable_offset => {
+                            cut.end.offset.min(high_watermark)
+                        }
+                        _ => high_watermark,
+                    };
+                    if !self.append(progress, &bytes, cut, replaced_below).await? {
                         return Ok(Ending::Restart);
                     }
                 }
@@ -161,9 +225,19 @@ impl<S: Source> Copier<'_, S> {
         }
     }
 
-    /// Returns false if the batches cannot continue the copy.
-    async fn append(&mut self, progress: &mut Progress, bytes: &[u8], high_watermark: i64) -> Result<bool> {
+    /// Returns false if the batches cannot continue the copy. What the cleaner has removed from them is replaced by
+    /// records below `replaced_below`.
+    async fn append(
+        &mut self,
+        progress: &mut Progress,
+        bytes: &[u8],
+        cut: Option<PartitionCut>,
+        replaced_below: i64,
+    ) -> Result<bool> {
         for batch in Batches::new(bytes) {
+            if cut.is_some_and(|cut| progress.offset >= cut.end.offset.max(progress.copy.consistent_from)) {
+                break;
+            }
             let batch = batch.and_then(|batch| batch.verify_crc().map(|()| batch));
             let offset = progress.offset;
             let batch = batch.map_err(|error| {
@@ -174,10 +248,10 @@ impl<S: Source> Copier<'_, S> {
                 return Ok(false);
             }
             if has_gap(&batch, offset) {
-                if !progress.may_have_gaps {
+                if !progress.may_have_gaps && !progress.harmless_gaps_ms.contains(&self.source.wall_ms()) {
                     return Ok(false);
                 }
-                progress.copy.consistent_from = progress.copy.consistent_from.max(high_watermark);
+                progress.copy.consistent_from = progress.copy.consistent_from.max(replaced_below);
             }
             self.packer.append(batch.bytes());
             progress.offset = batch.next_offset().0;
@@ -190,28 +264,48 @@ impl<S: Source> Copier<'_, S> {
         Ok(true)
     }
 
-    fn finish(&mut self, progress: Progress, is_caught_up: bool, base: &PartitionBackup) -> PartitionBackup {
+    fn finish(
+        &mut self,
+        location: &Location,
+        progress: Progress,
+        ending: Ending,
+        base: &PartitionBackup,
+    ) -> PartitionBackup {
         let mut copy = progress.copy;
         copy.extents.extend(self.packer.end_extent(progress.offset, progress.last_epoch));
         copy.extents.retain(|extent| extent.end_offset > copy.start_offset);
-        if is_caught_up {
+        if matches!(ending, Ending::CaughtUp) {
             let bytes = copy.bytes();
             copy.first_bytes.get_or_insert(bytes);
-            return PartitionBackup { copy, as_of_ms: Some(self.time_ms), draft: None, problem: None };
+            return PartitionBackup {
+                copy,
+                as_of_ms: Some(self.time_ms),
+                delete_retention_ms: location.delete_retention_ms,
+                draft: None,
+                problem: None,
+            };
         }
         let problem = Some(UNFINISHED.to_owned());
-        let as_of_ms = base.as_of_ms;
         if copy.is_consistent() && copy.end_offset() >= base.copy.end_offset() {
-            return PartitionBackup { copy, as_of_ms, draft: None, problem };
+            return PartitionBackup { copy, draft: None, problem, ..*base };
         }
-        PartitionBackup { copy: base.copy.clone(), as_of_ms, draft: Some(copy), problem }
+        PartitionBackup { copy: base.copy.clone(), draft: Some(copy), problem, ..*base }
     }
 }
 
 impl Progress {
     fn after(copy: LogCopy, may_have_gaps: bool) -> Progress {
         let last_epoch = copy.extents.last().map_or(-1, |extent| extent.last_epoch);
-        Progress { offset: copy.end_offset(), last_epoch, copy, may_have_gaps }
+        Progress { offset: copy.end_offset(), last_epoch, copy, may_have_gaps, harmless_gaps_ms: 0..0 }
+    }
+
+    /// Keeps what was deleted after the cut, if the leader still had the last record of the copy to compare it.
+    fn follow_start(&mut self, log_start_offset: i64, cut: Option<PartitionCut>) {
+        let start = match cut {
+            Some(cut) if self.offset > log_start_offset => log_start_offset.min(cut.start_offset),
+            _ => log_start_offset,
+        };
+        self.copy.start_offset = self.copy.start_offset.max(start);
     }
 
     /// Drops what the leader does not have. Returns false if the rest is of no use.
@@ -222,6 +316,12 @@ impl Progress {
         *self = Progress::after(copy, self.may_have_gaps);
         !self.copy.extents.is_empty() && self.copy.is_consistent() && self.offset < before
     }
+}
+
+/// A merge from the log needs no requests to the bucket. But the cleaner may have changed old batches, and those of a
+/// tiered log may be in a store that is down.
+fn merges_from_bucket(location: &Location) -> bool {
+    location.is_compacted || location.is_tiered
 }
 
 /// Whether the cleaner has removed records of the batch, or between `offset` and the batch.

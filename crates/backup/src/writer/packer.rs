@@ -18,7 +18,7 @@ pub struct Packer<'a> {
     buffer: Vec<u8>,
     /// Where the batches begin that are in no extent yet.
     extent_start: usize,
-    uploads: mpsc::Sender<(String, Bytes)>,
+    uploads: mpsc::Sender<(ObjectId, Bytes)>,
 }
 
 impl<'a> Packer<'a> {
@@ -28,7 +28,7 @@ impl<'a> Packer<'a> {
         key: Option<&'a EncryptionKey>,
         object_bytes: usize,
         mut random: Random,
-    ) -> (Packer<'a>, mpsc::Receiver<(String, Bytes)>) {
+    ) -> (Packer<'a>, mpsc::Receiver<(ObjectId, Bytes)>) {
         let (uploads, receiver) = mpsc::channel(1);
         let object = ObjectId(number, random.next_u64());
         (Packer { key, object_bytes, random, object, buffer: Vec::new(), extent_start: 0, uploads }, receiver)
@@ -66,10 +66,9 @@ impl<'a> Packer<'a> {
         if self.buffer.is_empty() {
             return;
         }
-        let object = (keys::data(self.object), std::mem::take(&mut self.buffer).into());
+        let object = (self.object, std::mem::take(&mut self.buffer).into());
         self.extent_start = 0;
         self.object.1 = self.random.next_u64();
-        // The receiver is gone only after a failed upload, which fails the whole copy.
-        let _ = self.uploads.send(object).await;
+        self.uploads.send(object).await.expect("the uploads outlive the packer");
     }
 }

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use backup::{EncryptionKey, LiveCluster, Settings, Status, StoreBucket, Writer};
+use backup::{EncryptionKey, LiveCluster, Newest, Settings, SpecialTopics, Status, StoreBucket, Writer};
 use client::{Cluster, Properties};
+use console::{BackupReport, BackupRow};
 use object_stores::Location;
 use server::services::{NodeHandle, Stage};
 
@@ -42,6 +43,7 @@ impl Plan {
             interval_ms: config.i64(INTERVAL),
             retention_ms: config.i64(RETENTION),
             object_bytes: OBJECT_BYTES,
+            special: special_topics(node)?,
         };
         let count = settings.retention_ms / settings.interval_ms;
         ensure!(
@@ -55,13 +57,24 @@ impl Plan {
     }
 }
 
+fn special_topics(node: &NodeHandle) -> Result<SpecialTopics> {
+    let list = |key| node.config.list(key).iter().cloned();
+    let [_, of_connect, _] = metadata::configs::topic::of_connect(&node.config.given);
+    let of_registry = crate::schema_registry::configured_topic(node)?;
+    Ok(SpecialTopics {
+        excluded: list("barnabas.backup.exclude.topics").collect(),
+        source_offsets: list("barnabas.backup.offsets.topics").chain([of_connect]).collect(),
+        schemas: list("barnabas.backup.schemas.topics").chain(of_registry).collect(),
+    })
+}
+
 /// Fails as the start would. Returns the warnings, and the line that announces the backups.
 pub fn check(node: &NodeHandle) -> Result<(Vec<String>, Option<String>)> {
     let Some(Plan { location, key, settings }) = Plan::of(node)? else {
         let unused = node.config.given.keys().filter(|key| key.starts_with(PREFIX) && *key != URL);
         let warnings = match settings::location(&node.config.given)? {
             None => unused.map(|key| format!("{key} has no effect without {URL}")).collect(),
-            Some(_) => vec![format!("{URL} has no effect on a controller: the brokers make the backups")],
+            Some(_) => vec![format!("{URL} makes no backups on a controller: the brokers make them")],
         };
         return Ok((warnings, None));
     };
@@ -77,8 +90,33 @@ pub fn prepare(node: &NodeHandle) -> Result<Option<(String, Service)>> {
         server::node::warn(warning);
     }
     let Some(line) = line else { return Ok(None) };
-    node.update_backups(|status| status.interval_ms = node.config.i64(INTERVAL));
+    node.update_backups(|status| {
+        status.interval_ms = node.config.i64(INTERVAL);
+        status.report = report(node, &Newest::default());
+    });
     Ok(Some((line, Service { role: Role::Backup, listeners: Vec::new(), is_eager: true })))
+}
+
+/// For every client that may describe the cluster, so it must have no secret.
+fn report(node: &NodeHandle, newest: &Newest) -> Arc<str> {
+    let config = &node.config;
+    let rows = newest.recent.iter().map(|summary| BackupRow {
+        number: summary.number,
+        time_ms: summary.time_ms,
+        topics: summary.topics,
+        bytes: summary.bytes,
+        partitions_behind: summary.partitions_behind,
+        consistent: summary.is_consistent,
+    });
+    let report = BackupReport {
+        url: settings::location(&config.given).ok().flatten().map(|url| url.to_string()).unwrap_or_default(),
+        encrypted: config.given.contains_key(settings::KEY),
+        interval_ms: config.i64(INTERVAL),
+        retention_ms: config.i64(RETENTION),
+        complete_ms: newest.complete_ms,
+        recent: rows.collect(),
+    };
+    serde_json::to_string(&report).unwrap_or_default().into()
 }
 
 /// Takes a status from the process of the service, in the node's process.
@@ -86,12 +124,13 @@ pub fn on_status(node: &NodeHandle, status: Status, failures: u64) {
     let shorten = |text: &String| text.chars().take(FAILURE_CHARS_MAX).collect::<String>();
     node.update_backups(|known| {
         // A new process knows of no backup before it has reached the store.
-        if let Some(newest) = status.newest {
+        if let Some(newest) = &status.newest {
             if newest.complete_ms > known.complete_ms {
                 known.failure = None;
             }
             known.complete_ms = newest.complete_ms;
             known.partitions_behind = newest.partitions_behind;
+            known.report = report(node, newest);
         }
         if let Some(failure) = status.failures.last() {
             known.failure = Some(shorten(failure));

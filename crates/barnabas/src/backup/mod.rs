@@ -2,8 +2,10 @@
 
 pub mod commands;
 mod in_node;
+mod passwords;
 mod reading;
 pub mod restore;
+mod restore_topic;
 mod settings;
 
 pub use in_node::{check, on_status, prepare, serve_for_node};

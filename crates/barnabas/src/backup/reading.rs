@@ -1,13 +1,15 @@
 //! What the commands share: opening the backups for reading, and showing one of them and the progress.
 
 use std::cell::RefCell;
+use std::sync::Arc;
 use std::time::Instant;
 
-use anyhow::{Context, Result};
-use backup::{Repository, StoreBucket, Summary};
+use anyhow::{Context, Error, Result, anyhow, ensure};
+use backup::restore::Plan;
+use backup::{Manifest, Repository, StoreBucket, Summary};
 use client::Properties;
 use serde_json::{Value, json};
-use tools::ProgressLine;
+use tools::{ProgressLine, ToolExit};
 
 use super::settings::{self, URL};
 
@@ -36,6 +38,86 @@ pub async fn open(properties: &Properties, url: Option<&str>) -> Result<Reposito
     Ok(repository)
 }
 
+#[derive(clap::Args)]
+pub struct Choice {
+    /// The number of the backup [default: the newest]
+    #[arg(long, value_name = "NUMBER")]
+    backup: Option<u64>,
+    /// The last complete backup up to this time, such as 2026-01-31T09:30Z, or 2h for two hours ago
+    #[arg(long, value_name = "TIME", conflicts_with = "backup")]
+    at: Option<String>,
+}
+
+impl Choice {
+    pub fn is_given(&self) -> bool {
+        self.backup.is_some() || self.at.is_some()
+    }
+
+    pub async fn read(&self, repository: &Repository<StoreBucket>) -> Result<Arc<Manifest>> {
+        let manifest = repository.backup(self.backup).await?;
+        let Some(text) = &self.at else { return Ok(manifest) };
+        let at_ms = tools::time_argument("at", text).map_err(tool_error)?;
+        // The list shows whole seconds, and a time from it must choose its own backup.
+        let at_ms = if at_ms % 1000 == 0 { at_ms + 999 } else { at_ms };
+        let found = manifest.kept().rfind(|summary| summary.is_complete() && summary.time_ms <= at_ms);
+        let found = found
+            .with_context(|| format!("no complete backup is as old as {text}. See: barnabas backup list"))?;
+        if let Some(later) =
+            manifest.kept().rfind(|later| later.number > found.number && later.time_ms <= at_ms)
+        {
+            server::node::warn(&format!(
+                "--at has chosen the complete backup of {}. --backup {} of {} is closer, but incomplete",
+                time(found),
+                later.number,
+                time(later)
+            ));
+        }
+        Ok(repository.backup(Some(found.number)).await?)
+    }
+}
+
+pub fn tool_error(exit: ToolExit) -> Error {
+    match tools::without_java_class(exit) {
+        ToolExit::Usage(text) | ToolExit::Error(text) => Error::msg(text),
+        ToolExit::Code(code) => anyhow!("exit code {code}"),
+    }
+}
+
+/// Fails if the topic was deleted before this backup. Returns a warning if it was also created again.
+pub async fn check_history(
+    repository: &Repository<StoreBucket>,
+    manifest: &Manifest,
+    topic: &str,
+) -> Result<Option<String>> {
+    let Some(number) = repository.last_backup_with(manifest, topic).await? else { return Ok(None) };
+    ensure!(
+        manifest.has_topic(topic),
+        "the topic '{topic}' was deleted before this backup. The last one that has it is --backup {number}"
+    );
+    Ok(Some(format!(
+        "the topic '{topic}' was deleted and created again. The last backup with its former records is --backup {number}"
+    )))
+}
+
+pub async fn skip_damage(repository: &Repository<StoreBucket>, plan: &mut Plan) -> Result<()> {
+    let progress = Progress::new("Checked", plan.partitions.values().map(|planned| planned.bytes()).sum());
+    Ok(plan.skip_damage(repository, &|bytes| progress.add(bytes)).await?)
+}
+
+pub fn missing_json(plan: &Plan) -> Value {
+    let ranges = plan.partitions.values().flat_map(|planned| {
+        planned.missing.iter().map(|range| {
+            json!({
+                "topic": &*planned.name.topic,
+                "partition": planned.name.partition,
+                "start_offset": range.start,
+                "end_offset": range.end,
+            })
+        })
+    });
+    ranges.collect()
+}
+
 pub fn time(summary: &Summary) -> String {
     tools::dates::format(summary.time_ms, "yyyy-MM-dd'T'HH:mm:ss'Z'")
 }
@@ -50,6 +132,7 @@ pub fn summary_json(summary: &Summary) -> Value {
         "time": time(summary),
         "time_ms": summary.time_ms,
         "complete": summary.is_complete(),
+        "consistent": summary.is_consistent,
         "partitions_behind": summary.partitions_behind,
         "topics": summary.topics,
         "bytes": summary.bytes,

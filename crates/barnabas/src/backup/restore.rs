@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Error, Result, bail, ensure};
+use anyhow::{Error, Result, anyhow, bail, ensure};
 use backup::restore::{Broker, Directories, Found, Options, Plan, PlannedPartition};
 use clap::Parser;
 use metadata::configs::StaticConfig;
@@ -16,14 +16,15 @@ use server::format::{self, FirstVoters, Wanted};
 use server::services::NodeHandle;
 use text::plural;
 
-use super::reading::{self, Progress, size, summary_json, time};
+use super::passwords;
+use super::reading::{self, Choice, Progress, size, summary_json, time};
 use super::settings::{self, URL};
 use crate::connect::NodeConnect;
 use crate::node::{Overrides, exit_code, given};
 
 /// Builds a new cluster from a backup. Run it instead of `storage format` on every new node, with empty directories and
-/// the same --backup, --brokers, --topic, --drill and --without-* options. It never writes to the bucket, and continues
-/// where it was interrupted.
+/// the same --backup, --brokers, --topic, --drill, --skip-damaged and --without-* options. It never writes to the bucket,
+/// and continues where it was interrupted.
 #[derive(Parser)]
 #[command(
     group = clap::ArgGroup::new("voters"),
@@ -33,7 +34,8 @@ use crate::node::{Overrides, exit_code, given};
   barnabas restore node-2.properties --from s3://my-bucket/production --backup 412 --brokers 1,2,3
   barnabas restore --data drill --from s3://my-bucket/production --drill --topic orders
 
-`barnabas backup list` shows the numbers of the backups."
+`barnabas backup list` shows the numbers of the backups. A cluster of several nodes needs --backup or --at.
+To put a topic back into a running cluster, see: barnabas backup restore-topic --help"
 )]
 pub struct Arguments {
     /// The properties file of the new node, with the store's credentials and the encryption key. Without one, the node is
@@ -42,9 +44,8 @@ pub struct Arguments {
     /// The barnabas.backup.url of the original cluster
     #[arg(long, value_name = "URL")]
     from: String,
-    /// The number of the backup. Only a cluster of one node may leave it out, and gets the newest
-    #[arg(long, value_name = "NUMBER")]
-    backup: Option<u64>,
+    #[command(flatten)]
+    choice: Choice,
     /// The node ids of all brokers of the new cluster, each with an optional rack: 1,2,3 or 1:a,2:b,3:c
     #[arg(long, value_name = "ID[:RACK],...", value_delimiter = ',')]
     brokers: Vec<Broker>,
@@ -57,10 +58,13 @@ pub struct Arguments {
     /// A rehearsal beside the original: turns tiering off, and refuses a node with backups, tiered storage or Connect
     #[arg(long)]
     drill: bool,
+    /// Checks the backup first, leaves out what is damaged, and lists the missing offsets
+    #[arg(long)]
+    skip_damaged: bool,
     /// Turns tiered storage off for all topics
     #[arg(long)]
     without_tiering: bool,
-    /// Sets retention.ms=-1 on all topics, so that the records of an old backup are not deleted at the start
+    /// Turns retention off for all topics, so that the records of an old backup are not deleted at the start
     #[arg(long)]
     without_retention: bool,
     /// This controller is the only initial voter. The default for a cluster of one node
@@ -98,34 +102,31 @@ async fn restore(arguments: &Arguments) -> Result<()> {
     let options = options(arguments, &config)?;
     check_isolation(arguments, &config)?;
     let repository = reading::open(&config.given, Some(&arguments.from)).await?;
-    let manifest = repository.backup(arguments.backup).await?;
+    let manifest = arguments.choice.read(&repository).await?;
     let mut recreated = Vec::new();
     for topic in &options.topics {
-        let Some(number) = repository.last_backup_with(&manifest, topic).await? else { continue };
-        ensure!(
-            manifest.has_topic(topic),
-            "the topic '{topic}' was deleted before this backup. The last one that has it is --backup {number}"
-        );
-        recreated.push(format!(
-            "the topic '{topic}' was deleted and created again. The last backup with its former records is --backup \
-             {number}"
-        ));
+        recreated.extend(reading::check_history(&repository, &manifest, topic).await?);
     }
     let mut plan = Plan::new(manifest, options)?;
     plan.warnings.extend(recreated);
-    let expired = Vec::from_iter(plan.expired_topics(tools::dates::now_ms(), &config.given)).join(", ");
-    if !expired.is_empty() && !arguments.without_retention {
-        plan.warnings.push(format!(
-            "the backup is older than the retention.ms of {expired}, so the new cluster deletes their records when it \
-             starts. --without-retention keeps them"
-        ));
+    if config.roles.broker {
+        let now_ms = tools::dates::now_ms();
+        plan.warnings.extend(plan.retention_warnings(now_ms, &config.given, arguments.without_retention));
     }
     check_tiering(&plan, &config)?;
+    if arguments.skip_damaged {
+        reading::skip_damage(&repository, &mut plan).await?;
+    }
     let wanted = wanted(arguments, &config, &plan);
     let version = plan.metadata_version();
-    format::check(&config, &wanted, version).map_err(Error::msg)?;
+    let users = format::check(&config, &wanted, version).map_err(Error::msg)?;
     let directories = directories(&config)?;
     let found = directories.inspect(&plan)?;
+    plan.warnings.extend(passwords::warnings(&config, &Vec::from_iter(plan.records.iter().chain(&users))));
+    if found == Found::Restored && !users.is_empty() {
+        let warning = "--add-scram changes no user of a node that is restored already. For that, empty its directories first";
+        plan.warnings.push(warning.to_owned());
+    }
     let by_directory = directories.replicas(&plan);
     if found == Found::Empty {
         check_space(&directories, &by_directory)?;
@@ -147,10 +148,22 @@ async fn restore(arguments: &Arguments) -> Result<()> {
             );
             formatted.map(drop).map_err(backup::Error::Disk)
         };
-        directories.restore(&repository, &plan, &|bytes| progress.add(bytes), format).await?;
+        directories
+            .restore(&repository, &plan, &|bytes| progress.add(bytes), format)
+            .await
+            .map_err(with_advice)?;
     }
     println!("{}", if arguments.json { format!("{:#}", report.json()) } else { report.text() });
     Ok(())
+}
+
+fn with_advice(error: backup::Error) -> Error {
+    match error {
+        backup::Error::Damaged { .. } => anyhow!(
+            "{error}. To restore everything else, empty the directories of all new nodes, and add --skip-damaged"
+        ),
+        other => other.into(),
+    }
 }
 
 fn options(arguments: &Arguments, config: &StaticConfig) -> Result<Options> {
@@ -172,7 +185,7 @@ fn options(arguments: &Arguments, config: &StaticConfig) -> Result<Options> {
         _ => {}
     }
     ensure!(
-        arguments.backup.is_some() || is_only_controller && is_listed && brokers.len() == 1,
+        arguments.choice.is_given() || is_only_controller && is_listed && brokers.len() == 1,
         "all nodes must restore the same backup, so choose one with --backup NUMBER. They are listed by: barnabas backup list"
     );
     let topics = arguments.topics.iter().cloned().collect();
@@ -288,7 +301,13 @@ impl Report<'_> {
     }
 
     fn warnings(&self) -> Vec<String> {
-        self.plan.warnings.iter().cloned().chain(self.plan.manifest.problems()).collect()
+        self.plan
+            .warnings
+            .iter()
+            .cloned()
+            .chain(self.plan.manifest.problems())
+            .chain(self.plan.losses())
+            .collect()
     }
 
     fn json(&self) -> Value {
@@ -311,6 +330,7 @@ impl Report<'_> {
             "bytes": self.bytes(),
             "topics": self.plan.topics(),
             "partitions": self.replicas.iter().map(replica).collect::<Value>(),
+            "missing": reading::missing_json(self.plan),
             "warnings": self.warnings(),
         })
     }

@@ -28,6 +28,15 @@ const FILE: &str = "barnabas.schema.registry.file";
 const FIRST_PORT: u16 = 8081;
 const RETRY_BACKOFF: Duration = Duration::from_secs(5);
 
+/// The `kafkastore.topic` of the node's registry, if it has a file that sets it.
+pub fn configured_topic(node: &NodeHandle) -> Result<Option<String>> {
+    let Some(path) = setting(&node.config, LISTENER).and(setting(&node.config, FILE)) else {
+        return Ok(None);
+    };
+    let properties = read_properties(Path::new(path)).context(FILE)?;
+    Ok(properties.get("kafkastore.topic").map(|topic| topic.trim().to_owned()))
+}
+
 #[derive(Default)]
 pub struct NodeRegistry {
     socket: Mutex<Option<TcpListener>>,

@@ -6,4 +6,4 @@ mod in_node;
 mod remote;
 
 pub use alone::{Arguments, run};
-pub use in_node::{LISTENER, NodeRegistry, serve_for_node};
+pub use in_node::{LISTENER, NodeRegistry, configured_topic, serve_for_node};

@@ -47,6 +47,8 @@ pub(crate) struct Broker {
     pub service_failures: Arc<[(&'static str, String)]>,
     /// The last report of the mirror service, and the monotonic time in microseconds until which it counts.
     pub mirror_report: Option<(u64, Arc<str>)>,
+    /// `None` if the node makes no backups.
+    pub backup_report: Option<Arc<str>>,
 }
 
 impl Broker {
@@ -70,6 +72,7 @@ impl Broker {
             loggers: Loggers::new(node.settings.log_levels.clone()),
             service_failures: Arc::default(),
             mirror_report: None,
+            backup_report: None,
             cluster: Cluster::new(node, id),
         }
     }

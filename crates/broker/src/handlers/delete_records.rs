@@ -107,7 +107,8 @@ fn delete(broker: &mut Broker, id: &TopicIdPartition, offset: i64) -> Result<(Of
     let partition = broker.partitions.at_mut(slot).ok_or(ErrorCode::UnknownTopicOrPartition)?;
     partition.check_leader(-1)?;
     // If a topic is compacted and `cleanup.policy` does not contain `delete`, its records may not be deleted (KIP-107).
-    if !partition.allows_delete_records() {
+    // The log start offset of a copy follows its source.
+    if !partition.allows_delete_records() || partition.mirror.is_some() {
         return Err(ErrorCode::PolicyViolation);
     }
     let high_watermark = partition.replica.high_watermark();

@@ -23,6 +23,8 @@ const PROCESS_USAGE: &str = "barnabas.process.usage";
 /// Another one, once for each broker that this one cannot reach, with the value `ID: ADDRESS: CAUSE`. While
 /// the probes have no result, the value is `ID: `.
 const UNREACHABLE_PEERS: &str = "barnabas.unreachable.peers";
+/// Another one, if the broker makes backups. Its value is JSON for the console.
+const BACKUP_STATUS: &str = "barnabas.backup.status";
 
 pub(crate) fn handle(
     broker: &mut Broker,
@@ -74,7 +76,7 @@ fn status_key(resource: &DescribeConfigsResource) -> Option<&'static str> {
     else {
         return None;
     };
-    [SERVICE_FAILURES, PROCESS_USAGE, UNREACHABLE_PEERS, mirrors::STATUS_KEY]
+    [SERVICE_FAILURES, PROCESS_USAGE, UNREACHABLE_PEERS, BACKUP_STATUS, mirrors::STATUS_KEY]
         .into_iter()
         .find(|key| name.as_str() == *key)
 }
@@ -95,6 +97,8 @@ fn status(
             Link::Up => None,
         });
         failures.collect()
+    } else if key == BACKUP_STATUS {
+        broker.backup_report.iter().map(ToString::to_string).collect()
     } else if key == mirrors::STATUS_KEY {
         let fresh = broker.mirror_report.iter().filter(|(until_us, _)| turn.now.monotonic_us < *until_us);
         // A string of the protocol has at most 32 KiB, so each line is a value.

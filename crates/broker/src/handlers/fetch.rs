@@ -9,6 +9,7 @@ use actor::call::Call;
 use actor::event::ShardId;
 use actor::fetch_part::{FetchConditions, FetchPart, PartitionFetch, PartitionFetchResult, TopicKey, Watch};
 use actor::message::{Message, Part, PartReply, WorkId};
+use coordinator::transaction::cut::PINNED_READER;
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, NodeEndpoint};
 use protocol::{ErrorCode, Response};
@@ -208,7 +209,7 @@ pub(super) fn authorize(
     location: &Location,
 ) -> Result<(), ErrorCode> {
     match location {
-        _ if conditions.is_from_replica() => broker
+        _ if conditions.is_from_replica() || conditions.replica_id == PINNED_READER => broker
             .authorize(call, Operation::ClusterAction, Resource::Cluster)
             .map_err(|_| ErrorCode::TopicAuthorizationFailed),
         Ok((id, _)) => {

@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
 use actor::message::{OffsetLookup, PartitionOperation};
+use coordinator::transaction::cut;
 use protocol::messages::list_offsets_request::ListOffsetsRequest;
 use protocol::messages::list_offsets_response::{ListOffsetsResponse, ListOffsetsTopicResponse};
 use protocol::{ErrorCode, Response};
@@ -49,6 +50,9 @@ pub(crate) fn handle(
             let found = match authorized {
                 Err(error) => Err(error),
                 Ok(()) if is_repeated => Err(ErrorCode::InvalidRequest),
+                Ok(()) if matches!(wanted.timestamp, cut::PIN | cut::END) => broker
+                    .authorize(&call, Operation::ClusterAction, Resource::Cluster)
+                    .and_then(|()| broker.cluster.resolve_name(&topic.name, wanted.partition_index)),
                 Ok(()) if !is_known(wanted.timestamp, call.api_version) => Err(ErrorCode::UnsupportedVersion),
                 Ok(()) => broker.cluster.resolve_name(&topic.name, wanted.partition_index),
             };

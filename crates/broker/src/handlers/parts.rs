@@ -4,12 +4,14 @@
 use actor::call::Call;
 use actor::event::ShardId;
 use actor::message::{PartReply, PartitionOperation, PartitionOutcome, PartitionPlace};
+use coordinator::transaction::cut;
 use protocol::Response;
 use types::TopicIdPartition;
 
 use super::requests::gather::Scattered;
 use super::{Broker, share_activity};
 use crate::handlers;
+use crate::partitions::failed_offset_result;
 use crate::runtime::{Answer, Turn};
 
 /// Runs one operation on a partition of this shard.
@@ -20,6 +22,14 @@ pub(crate) fn operate(
     operation: PartitionOperation,
 ) -> PartitionOutcome {
     match operation {
+        PartitionOperation::ListOffset(look_up) if matches!(look_up.timestamp, cut::PIN | cut::END) => {
+            let partition =
+                broker.partitions.get_mut(&id).ok_or_else(|| broker.cluster.missing_partition_error(&id));
+            let found = partition.and_then(|partition| partition.look_up_for_cut(&look_up, turn.now.wall_ms));
+            PartitionOutcome::ListOffset(
+                found.unwrap_or_else(|error| failed_offset_result(id.partition, error)),
+            )
+        }
         PartitionOperation::ListOffset(look_up) => {
             let logs = &mut broker.logs.tiered_logs(&broker.cluster, &mut broker.partitions);
             PartitionOutcome::ListOffset(broker.remote.look_up_offset(logs, &id, &look_up, None))

@@ -312,7 +312,7 @@ fn append(
     let outcome = match acks {
         MIRROR_ACKS => {
             let logs = &mut broker.logs.log_directories(&broker.cluster, &mut broker.partitions);
-            broker.replication.run_mirror_command(turn, logs, slot, &records)
+            broker.replication.run_mirror_command(turn, logs, &mut broker.remote, slot, &records)
         }
         _ => append_from_client(turn, &mut broker.open_logs(), slot, &records, acks, api_version),
     };

@@ -1,8 +1,11 @@
 //! The APIs of transaction coordinators. This module authorizes a request and passes it to the coordinator of its
 //! transactional id. A request that names several ids is split into one request for each id.
 
+use std::collections::BTreeSet;
+
 use actor::authorizer::{Operation, Resource};
 use actor::call::Call;
+use coordinator::transaction::cut::Commits;
 use coordinator::transaction::empty_list;
 use protocol::messages::{
     AddOffsetsToTxnRequest, DescribeTransactionsRequest, DescribeTransactionsResponse, EndTxnRequest,
@@ -121,6 +124,12 @@ pub(crate) fn list(
     call: Call,
     request: ListTransactionsRequest,
 ) -> Answer {
+    if let Some((command, partitions)) = Commits::decode(&request) {
+        return match route_for_cut(broker, &call, command, partitions) {
+            Ok(requests) => requests.send(broker, turn, call),
+            Err(error) => refuse_transaction_request(request.into(), call.api_version, error).into(),
+        };
+    }
     let empty = match empty_list(&request) {
         Ok(empty) => Response::ListTransactions(empty),
         Err(error) => return refuse_transaction_request(request.into(), call.api_version, error).into(),
@@ -130,11 +139,31 @@ pub(crate) fn list(
     requests.send(broker, turn, call)
 }
 
+/// A backup names the coordinators, because it must learn of one that is not here.
+fn route_for_cut(
+    broker: &Broker,
+    call: &Call,
+    command: Commits,
+    partitions: &[i64],
+) -> Result<CoordinatorRequests, ErrorCode> {
+    broker.authorize(call, Operation::ClusterAction, Resource::Cluster)?;
+    let topic = InternalTopic::TransactionState;
+    let mut requests = CoordinatorRequests::new(topic, Response::ListTransactions(Default::default()));
+    for index in partitions.iter().collect::<BTreeSet<_>>() {
+        let index = i32::try_from(*index).map_err(|_| ErrorCode::InvalidRequest)?;
+        let (partition, _) = broker.cluster.resolve_name(topic.name(), index)?;
+        requests.push(partition, command.encode(std::iter::empty()).into());
+    }
+    Ok(requests)
+}
+
 /// Removes the transactional ids that the client may not describe. If any coordinator returned an error, the response
 /// contains only that error.
 pub(super) fn finish_list(broker: &Broker, call: &Call, mut response: ListTransactionsResponse) -> Response {
-    let may_describe =
-        |id: &str| broker.is_authorized(call, Operation::Describe, Resource::TransactionalId(id));
+    // Only the entries for a backup have no id.
+    let may_describe = |id: &str| {
+        id.is_empty() || broker.is_authorized(call, Operation::Describe, Resource::TransactionalId(id))
+    };
     response
         .transaction_states
         .retain(|state| response.error_code == 0 && may_describe(&state.transactional_id));

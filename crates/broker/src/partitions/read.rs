@@ -3,6 +3,7 @@
 
 use actor::fetch_part::{FetchConditions, PartitionFetch, PartitionFetchResult};
 use bytes::Bytes;
+use coordinator::transaction::cut::PINNED_READER;
 use platform::Time;
 use protocol::ErrorCode;
 use replication::{Candidate, FollowerFetch, nearest};
@@ -56,6 +57,10 @@ impl Partition {
         effects: &mut FetchEffects,
     ) -> Result<PartitionFetchResult, ErrorCode> {
         let offset = Offset(item.fetch_offset);
+        // A pin does not cover the object store.
+        if conditions.replica_id == PINNED_READER && offset >= self.log.stored.first_segment_base() {
+            return self.read_pinned(item, budget);
+        }
         if conditions.is_from_replica() && !self.has_replica(NodeId(conditions.replica_id)) {
             // The fetcher is not a replica as far as this node knows. If it sent a leader epoch, it may have newer
             // metadata that makes it a replica. UNKNOWN_LEADER_EPOCH tells it that this node is behind.
@@ -72,6 +77,12 @@ impl Partition {
         if conditions.is_from_replica() && self.cannot_compare(item, NodeId(conditions.replica_id)) {
             // This sends the follower below the log start offset, so that it starts its log again.
             let diverging = Some((LeaderEpoch(item.last_fetched_epoch), offset.plus(-1)));
+            return Ok(PartitionFetchResult { diverging, ..self.empty_outcome() });
+        }
+        if conditions.is_from_replica()
+            && self.has_former_leaders_batches(item, NodeId(conditions.replica_id))
+        {
+            let diverging = Some((LeaderEpoch(item.last_fetched_epoch), self.replica.epoch_start()));
             return Ok(PartitionFetchResult { diverging, ..self.empty_outcome() });
         }
         let upper_bound = match (conditions.is_from_replica(), conditions.read_committed) {
@@ -195,7 +206,10 @@ impl Partition {
     /// Checks whether the fetcher's log has diverged from this log (KIP-595). If so, returns the highest local epoch
     /// that does not exceed the fetcher's last epoch, together with its end offset in this log. The two logs agree at
     /// most up to that offset.
-    fn divergence(&self, item: &PartitionFetch) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
+    pub(super) fn divergence(
+        &self,
+        item: &PartitionFetch,
+    ) -> Result<Option<(LeaderEpoch, Offset)>, ErrorCode> {
         if item.last_fetched_epoch < 0 {
             return Ok(None);
         }

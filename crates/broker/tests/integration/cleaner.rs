@@ -17,7 +17,7 @@ const OF_TOPIC: (i8, &str) = (2, "t");
 const OF_CLUSTER: (i8, &str) = (4, "");
 
 /// Appends a record to each partition. A segment holds two.
-fn produce(node: &mut Node, key: &str, value: Option<&[u8]>) {
+pub fn produce(node: &mut Node, key: &str, value: Option<&[u8]>) {
     let mut batch = BatchBuilder::new(Default::default());
     batch.append(node.now.wall_ms, Some(key.as_bytes()), value, &[]).unwrap();
     let records = batch.build().ok();
@@ -32,7 +32,7 @@ fn produce(node: &mut Node, key: &str, value: Option<&[u8]>) {
 
 /// Creates the topic and fills three segments. The first two each hold the keys `a` and `b`, and the third holds only
 /// `a`.
-fn fill(node: &mut Node) -> Uuid {
+pub fn fill(node: &mut Node) -> Uuid {
     let id = node.create_topic(
         "t",
         PARTITIONS,
@@ -53,7 +53,7 @@ fn set(node: &mut Node, (resource_type, resource): (i8, &str), name: &str, value
 }
 
 /// The number of records in each partition.
-fn counts(node: &Node) -> [i32; PARTITIONS as usize] {
+pub fn counts(node: &Node) -> [i32; PARTITIONS as usize] {
     std::array::from_fn(|partition| {
         let directory = format!("/data/t-{partition}");
         let logs = node.files.names(directory.as_ref()).into_iter().filter(|name| name.ends_with(".log"));

@@ -24,6 +24,7 @@ mod mirrors;
 mod node;
 mod open_files;
 mod partitions;
+mod pins;
 mod produce_fetch;
 mod reassigned_replica;
 mod reconfigure;

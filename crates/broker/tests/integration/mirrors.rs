@@ -238,9 +238,10 @@ fn discarded_records_do_not_commit_the_new_ones_at_their_offsets() {
     test.cluster.kill(3, false);
     assert!((0..3).any(|_| test.run(truncate, &[]) == Ok(at(1, 1))), "{:#?}", test.cluster.log);
     test.enter("mirroring", 0);
-    assert_eq!(test.append(0, &[batch(1, 2)]), Err(ErrorCode::RequestTimedOut));
+    assert_eq!(test.append(0, &[batch(1, 2)]), Err(ErrorCode::NotEnoughReplicas));
     test.cluster.start(3);
     test.cluster.pass(5000);
+    test.append(0, &[batch(1, 2)]).unwrap();
     for node in 1..=3 {
         assert_eq!(test.records(node, 0), "0@1 1@2");
     }
@@ -309,4 +310,28 @@ fn a_follower_rejoins_a_log_whose_records_are_all_deleted() {
     test.cluster.start(3);
     test.cluster.pass(5000);
     assert!(test.cluster.in_sync(test.topic).contains(&3), "{:#?}", test.cluster.log);
+}
+
+#[test]
+fn a_former_leader_gives_up_the_records_that_its_successor_has_skipped() {
+    for elections in [1, 2] {
+        let mut test = Mirrored::new();
+        test.append(0, &[batch(0, 1)]).unwrap();
+        for node in [2, 3] {
+            test.cluster.kill(node, false);
+        }
+        assert_eq!(test.append(0, &[transactional(1, 1)]), Err(ErrorCode::RequestTimedOut));
+        test.cluster.kill(1, false);
+        for node in [2, 3] {
+            test.cluster.start(node);
+        }
+        test.elect(2, &[2, 3]);
+        assert_eq!(test.append(0, &[batch(5, 1)]), Ok(at(6, 1)));
+        if elections == 2 {
+            test.elect(3, &[2, 3]);
+        }
+        test.cluster.start(1);
+        test.cluster.pass(5000);
+        assert_eq!(test.records(1, 0), "0@1 5@1", "after {elections} elections");
+    }
 }

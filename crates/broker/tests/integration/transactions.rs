@@ -2,6 +2,7 @@
 
 use actor::event::ConnectionId;
 use actor::response_error::first_error;
+use coordinator::transaction::cut::Commits;
 use protocol::messages::add_partitions_to_txn_request::AddPartitionsToTxnTopic;
 use protocol::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
@@ -294,4 +295,72 @@ fn a_former_mirror_takes_the_transactions_of_an_earlier_producer_after_its_resta
     assert_eq!(producer.produce(12, 0, "a"), ErrorCode::None);
     producer.end(5, true);
     assert_eq!(producer.read(), (2, "a".into(), vec![]));
+}
+
+const HOLD: Commits = Commits::Hold { token: 7, lease_ms: 100 };
+const RELEASE: Commits = Commits::Release { token: 7 };
+
+/// Returns the number of commits that are under way.
+fn commits(producer: &mut Producer, node: i32, command: Commits) -> Result<usize, ErrorCode> {
+    let backup = producer.cluster.connect(node, 0);
+    let Response::ListTransactions(response) = producer.cluster.call(backup, 1, command.encode(0..1)) else {
+        panic!()
+    };
+    if response.error_code == 0 {
+        Ok(response.transaction_states.len())
+    } else {
+        Err(response.error_code.into())
+    }
+}
+
+/// A producer with a record in an open transaction, and its request to commit.
+fn before_commit() -> (Producer, EndTxnRequest) {
+    let mut producer = Producer::new(2, &[2, 3]);
+    assert_eq!(producer.produce(12, 0, "a"), ErrorCode::None);
+    let request = EndTxnRequest {
+        transactional_id: "id".into(),
+        producer_id: producer.id,
+        producer_epoch: producer.epoch,
+        committed: true,
+    };
+    (producer, request)
+}
+
+#[test]
+fn a_backup_holds_commits_until_its_release_its_lease_or_an_election() {
+    for (version, ending) in [(4, "release"), (5, "release"), (5, "lease"), (5, "election")] {
+        let (mut producer, request) = before_commit();
+        assert_eq!(commits(&mut producer, 3, HOLD), Err(ErrorCode::NotCoordinator));
+        assert_eq!(commits(&mut producer, 2, HOLD), Ok(0));
+        producer.cluster.send(producer.coordinator, version, request);
+        assert!(commits(&mut producer, 2, HOLD).is_err());
+        assert!(commits(&mut producer, 2, Commits::Release { token: 8 }).is_err());
+        producer.cluster.pass(50);
+        assert_eq!(producer.read().0, 0);
+        match ending {
+            "release" => assert!(commits(&mut producer, 2, RELEASE).is_ok()),
+            "lease" => producer.cluster.pass(60),
+            _ => producer.elect_coordinator(3, &[2, 3]),
+        }
+        let error = first_error(&producer.cluster.take_reply(producer.coordinator).unwrap());
+        let expected =
+            if ending == "election" { (ErrorCode::NotCoordinator, 0) } else { (ErrorCode::None, 2) };
+        assert_eq!((error, producer.read().0), expected);
+        assert!(commits(&mut producer, 2, RELEASE).is_err());
+    }
+}
+
+#[test]
+fn a_backup_sees_a_commit_from_its_decision_to_its_last_marker() {
+    // Node 3 replicates the decision, and node 1 gets the marker.
+    for absent in [3, 1] {
+        let (mut producer, request) = before_commit();
+        producer.cluster.kill(absent, false);
+        producer.cluster.send(producer.coordinator, 5, request);
+        assert_eq!(commits(&mut producer, 2, HOLD), Ok(1));
+        producer.cluster.start(absent);
+        producer.cluster.pass(3000);
+        assert_eq!(commits(&mut producer, 2, Commits::List), Ok(0));
+        assert_eq!(producer.read().0, 2);
+    }
 }

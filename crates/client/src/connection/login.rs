@@ -39,6 +39,7 @@ pub async fn log_in(
     let Some(login) = &endpoint.security.login else { return Ok(None) };
     let version = common_version(versions, ApiKey::SaslAuthenticate).map_err(|_| no_logins(endpoint))?;
     let mechanism = login.mechanism();
+    let advice = advice(login);
     let (login, host) = (Arc::clone(login), endpoint.host().to_owned());
     let mut exchange = on_thread(endpoint, move || login.begin(&host)).await?;
     check_handshake(endpoint, mechanism, &handshake(connection, endpoint, mechanism).await?)?;
@@ -54,10 +55,7 @@ pub async fn log_in(
             let code = error.code().unwrap_or(ErrorCode::SaslAuthenticationFailed);
             let text = error.to_string();
             let (text, address) = (text.trim_end_matches('.'), &endpoint.address);
-            Error::Broker(
-                code,
-                Some(format!("{text}. {address} refused authentication: {}.", advice(mechanism))),
-            )
+            Error::Broker(code, Some(format!("{text}. {address} refused authentication: {advice}.")))
         })?;
         next_login = renewal_time(sent, response.session_lifetime_ms);
         (exchange, from_broker) = (returned, response.auth_bytes);
@@ -110,8 +108,11 @@ fn no_logins(endpoint: &Endpoint) -> Error {
     Error::Broker(ErrorCode::IllegalSaslState, Some(text))
 }
 
-fn advice(mechanism: &str) -> &'static str {
-    match mechanism {
+fn advice(login: &sasl::Login) -> &'static str {
+    match login.mechanism() {
+        _ if login.is_for_msk() => {
+            "check that the AWS identity has kafka-cluster:Connect, the region, and this machine's clock"
+        }
         "OAUTHBEARER" => {
             "check the token's issuer, audience and expiry against the listener's sasl.oauthbearer.* settings"
         }

@@ -13,7 +13,7 @@ use object_stores::aws::{Answer, Headers, Http, Login, UnsignedRequest};
 
 use super::bucket::Bucket;
 
-/// A request gets its time limit, and one more second for each of these.
+/// A request gets its time limit, and one more second for each of these, because socket buffers hide its last progress.
 const BYTES_A_SECOND_MIN: usize = 256 << 10;
 const NAP: Duration = Duration::from_millis(50);
 

@@ -157,7 +157,7 @@ impl Store for S3 {
             None => self.put_marker(marker, Some(("if-none-match", "*".to_owned())), bytes)?,
         };
         match answer.status {
-            501 if has_conditions => {
+            status if has_conditions && (status == 501 || answer.code() == "NotImplemented") => {
                 self.client.warn(
                     "conditions",
                     "The S3 server has no conditional writes. Two tasks that commit one partition at the same moment can double records."

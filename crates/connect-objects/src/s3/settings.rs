@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Config, Error, Result};
 use http_client::{Proxy, Retries};
-use object_stores::aws::{Context, Headers, Http, Login, Source, domain, form, parse_url};
+use object_stores::aws::{Context, Headers, Http, Login, Source, domain, endpoint_warning, form, parse_url};
 use url::{Host, Url};
 
 use super::bucket::Bucket;
@@ -103,10 +103,12 @@ impl Settings<'_> {
         let needs_tls = is_https || self.proxy.is_some();
         let context =
             Context { region: bucket.region.clone(), key_settings: KEY_SETTINGS.to_owned(), proxy: None };
+        let mut http = Http::new(needs_tls.then_some(&ssl), "s3.ssl.*", self.proxy).map_err(Error::config)?;
+        http.warnings.extend(endpoint_warning(self.endpoint.0, self.endpoint.1));
         let client = Client {
             login: Login::new(self.source, context),
             bucket,
-            http: Http::new(needs_tls.then_some(&ssl), "s3.ssl.*", self.proxy).map_err(Error::config)?,
+            http,
             retries: self.retries,
             timeout: Duration::from_millis(config.integer("s3.request.timeout.ms").unsigned_abs()),
             is_interrupted: AtomicBool::new(false),

@@ -2,10 +2,11 @@
 
 use client::Admin;
 use gateway::{Access, ApiError, Params};
-use mirror::{Destination, Error, MirrorStatus};
+use mirror::{Destination, Error, MirrorStatus, ReportLine};
 use serde::Serialize;
 use utoipa::ToSchema;
 
+use super::read::grouped;
 use crate::list::{Answer, List, ListQuery};
 
 #[derive(Serialize, ToSchema)]
@@ -33,6 +34,8 @@ pub struct MirroredTopicRow {
     /// The offsets that the source deleted before they were copied.
     skipped_records: Option<i64>,
     problem: Option<String>,
+    /// One sentence for each partition that cannot be promoted before the copy is repaired.
+    defects: Vec<String>,
 }
 crate::columns!(MirroredTopicRow: topic, mirror, state, partitions, lag_records, lag_seconds, skipped_records, problem);
 
@@ -50,7 +53,7 @@ pub async fn mirror_rows(
         problem_count: problem_count as i64,
         waiting,
     };
-    query.answer("mirrors", status(&access).await?.into_iter().map(row).collect())
+    query.answer("mirrors", status(&access).await?.0.into_iter().map(row).collect())
 }
 
 /// Lists the topics of all mirrors.
@@ -60,9 +63,12 @@ pub async fn mirrored_topic_rows(
     access: Access,
     Params(query): Params<ListQuery>,
 ) -> Result<Answer<MirroredTopicRow>, ApiError> {
+    let (mirrors, reports) = status(&access).await?;
+    let mut defects = grouped(reports.into_iter().filter_map(|line| line.topic.zip(line.defect)));
     let mut rows = Vec::new();
-    for MirrorStatus { mirror, topics, .. } in status(&access).await? {
+    for MirrorStatus { mirror, topics, .. } in mirrors {
         rows.extend(topics.into_iter().map(|topic| MirroredTopicRow {
+            defects: defects.remove(&topic.topic).unwrap_or_default(),
             topic: topic.topic,
             mirror: mirror.clone(),
             state: topic.state.to_owned(),
@@ -76,16 +82,16 @@ pub async fn mirrored_topic_rows(
     query.answer("mirrored-topics", rows)
 }
 
-async fn status(access: &Access) -> Result<Vec<MirrorStatus>, client::Error> {
+async fn status(access: &Access) -> Result<(Vec<MirrorStatus>, Vec<ReportLine>), client::Error> {
     let destination = Destination { admin: Admin::new(access.cluster.clone()) };
     let read = async {
         let mirrors = destination.mirrors().await?;
         let reports = if mirrors.settings.is_empty() { Vec::new() } else { destination.reports().await? };
-        Ok(mirrors.status(&reports))
+        Ok((mirrors.status(&reports), reports))
     };
     match read.await {
         Ok(all) => Ok(all),
-        Err(Error::Refused(_)) => Ok(Vec::new()),
+        Err(Error::Refused(_)) => Ok((Vec::new(), Vec::new())),
         Err(Error::Destination(error) | Error::Source(error)) => Err(error),
     }
 }

@@ -9,6 +9,7 @@ pub mod brokers;
 pub mod committed;
 pub mod configs;
 pub mod controller;
+pub mod copies;
 pub mod disks;
 pub mod groups;
 pub mod offsets;

@@ -15,6 +15,7 @@ use super::lags::Lags;
 use super::read::balancer::Balancer;
 use super::read::brokers::Brokers;
 use super::read::controller::{self, Moves};
+use super::read::copies::Copies;
 use super::read::disks::Disks;
 use super::read::groups::{self, Listed};
 use super::read::offsets::{self, Offsets};
@@ -170,6 +171,7 @@ pub struct Control {
     pub link_failures: Vec<LinkFailure>,
     pub moves: Moves,
     pub balancer: Balancer,
+    pub copies: Copies,
     /// While the balancer works: the partitions, by topic, that lacked a replica both before and after `moves` was read.
     /// Its moves are many and short, so the layout may show a new replica that `moves` does not explain.
     pub confirmed_lagging: Option<BTreeMap<Str, BTreeSet<i32>>>,
@@ -193,6 +195,7 @@ impl Control {
         let mut control = Control::default();
         if layout.brokers.may_describe_configs {
             control.balancer = Balancer::read(cluster, &earlier.balancer).await;
+            control.copies = Copies::read(cluster, &earlier.copies).await;
         }
         if layout.brokers.may_describe {
             let users = ask_any(cluster, &DescribeUserScramCredentialsRequest { users: None }).await;

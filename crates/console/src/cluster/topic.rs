@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::read::brokers::Brokers;
+use super::read::copies::Copies;
 use super::read::disks::{ReplicaSize, ReplicaSizes};
 use super::read::topics::{self, Topic};
 use super::read::{allows, configs, offsets, sum};
@@ -90,7 +91,11 @@ pub async fn topic_detail(
         true => configs::of_topic(&access.cluster, &topic.name, false).await.unwrap_or_default(),
         false => Vec::new(),
     };
-    let mut row = TopicRow::new(&topic, &watch::look(&access, false).await?.snapshot);
+    let snapshot = watch::look(&access, false).await?.snapshot;
+    let mut row = TopicRow::new(&topic, &snapshot);
+    if snapshot.layout.brokers.may_describe_configs {
+        row.mirror = Copies::read(&access.cluster, &snapshot.control.copies).await.mirrors.remove(&topic.id);
+    }
     row.records = sum(partitions.iter().map(|one| one.records));
     row.size = sum(partitions.iter().flat_map(|one| &one.replica_sizes).map(|replica| Some(replica.size)));
     let number = |key| configs::value(&configs, key).and_then(|text| text.parse().ok());

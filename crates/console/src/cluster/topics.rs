@@ -14,6 +14,8 @@ use crate::list::{Answer, List, ListQuery};
 pub struct TopicRow {
     name: String,
     internal: bool,
+    /// The mirror of which the topic is a copy. Null also if the user lacks DescribeConfigs on the cluster.
+    pub mirror: Option<String>,
     pub partitions: usize,
     replication_factor: usize,
     offline_partitions: usize,
@@ -54,6 +56,7 @@ impl TopicRow {
         TopicRow {
             name: topic.name.to_string(),
             internal: topic.is_internal,
+            mirror: snapshot.control.copies.mirrors.get(&topic.id).cloned(),
             partitions: topic.partition_count(),
             replication_factor: topic.replication_factor(&snapshot.control.moves),
             offline_partitions: topic.offline_partitions(),

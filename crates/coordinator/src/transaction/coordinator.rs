@@ -7,6 +7,7 @@ use protocol::{ErrorCode, Str};
 use types::{Offset, ProducerEpoch, ProducerId};
 
 use super::add_partitions;
+use super::cut::Commits;
 use super::deferred::{Deferred, DeferredCommand};
 use super::expiry::Expiry;
 use super::init_producer_id;
@@ -24,6 +25,15 @@ use crate::runtime::{
 
 /// The maximum number of timed-out transactions that are aborted in one turn.
 const ABORTED_MAX: usize = 1_000;
+const LEASE_MS_MAX: i64 = 1_000;
+
+/// The commits that wait while a backup reads the ends of all partitions.
+#[derive(Debug)]
+struct Hold {
+    token: i64,
+    until_us: u64,
+    commits: Vec<(Caller, Command)>,
+}
 
 /// The new state that a transactional id takes on once the record is committed. `None` removes the id.
 #[derive(Debug)]
@@ -47,6 +57,7 @@ pub struct TransactionCoordinator {
     writes: PendingWrites<Change, WaitingReply>,
     markers: Markers,
     deferred: Deferred,
+    hold: Option<Hold>,
     timeouts: Timeouts,
     expiry: Expiry,
 }
@@ -103,6 +114,16 @@ impl Coordinator for TransactionCoordinator {
         context: &mut Context<'_>,
         effects: &mut Effects,
     ) {
+        if let Command::ListTransactions(request) = command
+            && let Some((wanted, _)) = Commits::decode(request)
+        {
+            let response = match self.change_hold(wanted, context, effects) {
+                Ok(()) => Response::ListTransactions(inspect::committing(&self.ids)),
+                Err(error) => refusal::refuse(command, caller.version, error),
+            };
+            effects.replies.push((caller.token, response));
+            return;
+        }
         let wait_us = u64::try_from(context.config.busy_wait_ms).unwrap_or(0) * 1000;
         self.run(caller, command, context.now.monotonic_us.saturating_add(wait_us), (context, effects));
     }
@@ -158,6 +179,7 @@ impl Coordinator for TransactionCoordinator {
         let waiting = [
             self.writes.next_deadline(),
             self.markers.next_retry_us(),
+            self.hold.as_ref().map(|hold| hold.until_us),
             self.deferred.next().map(|(at, _)| *at),
         ];
         checks.into_iter().chain(waiting).flatten().min()
@@ -165,6 +187,9 @@ impl Coordinator for TransactionCoordinator {
 
     fn on_timer(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
         let now_us = context.now.monotonic_us;
+        if self.hold.as_ref().is_some_and(|hold| hold.until_us <= now_us) {
+            self.end_hold(context, effects);
+        }
         while let Some(retry) = self.markers.take_due_retry(now_us) {
             match retry {
                 Retry::Markers { id, partitions } => {
@@ -202,6 +227,9 @@ impl Coordinator for TransactionCoordinator {
                 effects.replies.push((caller.token, refusal::refuse(&command, caller.version, error)));
             }
         }
+        for (caller, command) in self.hold.take().into_iter().flat_map(|hold| hold.commits) {
+            effects.replies.push((caller.token, refusal::refuse(&command, caller.version, error)));
+        }
         *self = TransactionCoordinator::default();
     }
 }
@@ -237,6 +265,33 @@ impl TransactionCoordinator {
         inspect::Sizes { ids: self.ids.len(), marker_retries, completion_retries }
     }
 
+    fn change_hold(
+        &mut self,
+        wanted: Commits,
+        context: &mut Context<'_>,
+        effects: &mut Effects,
+    ) -> Result<(), ErrorCode> {
+        match (wanted, &self.hold) {
+            (Commits::List, _) => {}
+            (Commits::Hold { token, lease_ms }, None) => {
+                let until_us = after_ms(context, lease_ms.clamp(0, LEASE_MS_MAX) as i32);
+                self.hold = Some(Hold { token, until_us, commits: Vec::new() });
+            }
+            (Commits::Hold { .. }, Some(_)) => return Err(ErrorCode::ConcurrentTransactions),
+            (Commits::Release { token }, Some(hold)) if hold.token == token => {
+                self.end_hold(context, effects)
+            }
+            (Commits::Release { .. }, _) => return Err(ErrorCode::RequestTimedOut),
+        }
+        Ok(())
+    }
+
+    fn end_hold(&mut self, context: &mut Context<'_>, effects: &mut Effects) {
+        for (caller, command) in self.hold.take().into_iter().flat_map(|hold| hold.commits) {
+            self.command(&caller, &command, context, effects);
+        }
+    }
+
     /// Runs a command. If its transactional id is busy, the command is deferred until the id is free or `deadline_us`
     /// has passed.
     fn run(
@@ -246,6 +301,12 @@ impl TransactionCoordinator {
         deadline_us: u64,
         (context, effects): (&mut Context<'_>, &mut Effects),
     ) {
+        if let Some(hold) = &mut self.hold
+            && matches!(command, Command::EndTxn(request) if request.committed)
+        {
+            hold.commits.push((caller.clone(), command.clone()));
+            return;
+        }
         match self.decide(caller.version, command, context) {
             Ok((_, Decision::Reply(response))) => effects.replies.push((caller.token, response)),
             Ok((id, Decision::Write(next, response))) => {

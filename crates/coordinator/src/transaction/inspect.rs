@@ -92,6 +92,21 @@ pub(crate) fn list(
     })
 }
 
+/// The response to `cut::Commits`. Any record that is being written for an open transaction may be its commit.
+pub(crate) fn committing(ids: &BTreeMap<Str, TransactionalId>) -> ListTransactionsResponse {
+    let is_committing = |found: &&TransactionalId| match found.latest.state {
+        State::Ongoing => found.is_changing,
+        State::PrepareCommit => !found.latest.partitions.is_empty(),
+        _ => false,
+    };
+    let listed = |found: &TransactionalId| ListedTransaction {
+        producer_id: found.latest.producer_id.0,
+        ..Default::default()
+    };
+    let transaction_states = ids.values().filter(is_committing).map(listed).collect();
+    ListTransactionsResponse { transaction_states, ..Default::default() }
+}
+
 /// Compiles the request's filter pattern, which must match the whole transactional id. Kafka uses RE2, whose syntax is
 /// nearly the same as that of crate `regex`.
 fn pattern(request: &ListTransactionsRequest) -> Result<Option<Automaton>, ErrorCode> {

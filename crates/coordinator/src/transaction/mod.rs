@@ -8,6 +8,7 @@
 mod add_partitions;
 mod config;
 mod coordinator;
+pub mod cut;
 mod deferred;
 mod end_transaction;
 mod expiry;

@@ -84,6 +84,24 @@ impl Client {
         }
     }
 
+    /// Like `send`, but `timeout` applies to each step and to each write, so a body takes as long as the link needs.
+    pub fn upload(
+        &self,
+        head: request::Builder,
+        body: &[u8],
+        timeout: Duration,
+    ) -> Result<Response<Body>, Error> {
+        let request = self
+            .0
+            .configure_request(head.body(body).map_err(Error::InvalidRequest)?)
+            .timeout_resolve(Some(timeout))
+            .timeout_per_write(Some(timeout))
+            .timeout_recv_response(Some(timeout))
+            .timeout_recv_body(Some(timeout))
+            .max_redirects(0);
+        Ok(self.0.run(request.build()).map_err(classify)?.map(Body))
+    }
+
     fn run(&self, request: Request<impl AsSendBody>, timeout: Duration) -> Result<Response<Body>, Error> {
         let follows_redirects = request.method() == Method::GET;
         let mut request = self.0.configure_request(request).timeout_global(Some(timeout));

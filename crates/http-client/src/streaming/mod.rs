@@ -2,7 +2,9 @@
 
 mod connection;
 mod pool;
+mod progress;
 mod single;
 
 pub use pool::{Pool, PoolOptions};
+pub use progress::Progress;
 pub use single::send;

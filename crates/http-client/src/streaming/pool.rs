@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Limited};
 use hyper::body::{Body, Bytes, Incoming};
 use hyper::client::conn::http1::SendRequest;
 use rustls::ClientConfig;
@@ -12,10 +12,11 @@ use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
 use super::connection::{connect, protocol_error, start_http, start_tls, tunnel};
+use super::progress::{Progress, STEP_BYTES, SteppedBody};
 use crate::http::{Request, Response};
 use crate::{Error, Proxy};
 
-/// A request may take one second longer for each of these in its body.
+/// A request may stall one second longer for each of these in its body, because socket buffers hide its last progress.
 const BYTES_A_SECOND_MIN: usize = 256 << 10;
 /// A server's `Content-Length` reserves at most this much before the bytes arrive.
 const RESERVED_BYTES_MAX: u64 = 64 << 20;
@@ -33,7 +34,7 @@ pub struct PoolOptions {
     pub idle_timeout: Duration,
     /// The limit for opening a connection, with its tunnel and TLS.
     pub connect_timeout: Duration,
-    /// The longest wait for the start of a response, and for each further piece of it.
+    /// The longest wait for progress of a request, for the start of its response, and for each further piece of that.
     pub stall_timeout: Duration,
 }
 
@@ -50,7 +51,7 @@ impl Default for PoolOptions {
 }
 
 struct Connection {
-    sender: SendRequest<Full<Bytes>>,
+    sender: SendRequest<SteppedBody>,
     task: AbortHandle,
     used_at: Instant,
 }
@@ -127,20 +128,22 @@ impl Pool {
         request: Request<Bytes>,
     ) -> Result<Response<Bytes>, Error> {
         let upload_time = Duration::from_secs((request.body().len() / BYTES_A_SECOND_MIN) as u64);
+        let progress = request.extensions().get::<Progress>().cloned().unwrap_or_default();
+        let request = request.map(|rest| SteppedBody { rest, progress: progress.clone() });
         let sending = async {
             connection.sender.ready().await?;
-            connection.sender.send_request(request.map(Full::new)).await
+            connection.sender.send_request(request).await
         };
-        let sent = timeout(self.options.stall_timeout.saturating_add(upload_time), sending).await;
-        let response = sent.map_err(|_| Error::Timeout { was_connected: true })?.map_err(protocol_error)?;
+        let sent = progress.timeout(self.options.stall_timeout.saturating_add(upload_time), sending).await;
+        let response = sent.ok_or(Error::Timeout { was_connected: true })?.map_err(protocol_error)?;
         let (head, body) = response.into_parts();
-        let body = self.read(body).await?;
+        let body = self.read(body, &progress).await?;
         self.keep(address, connection);
         Ok(Response::from_parts(head, body))
     }
 
     /// Copies each piece at once, so that hyper reads into the same buffer again.
-    async fn read(&self, body: Incoming) -> Result<Bytes, Error> {
+    async fn read(&self, body: Incoming, progress: &Progress) -> Result<Bytes, Error> {
         let mut body = Limited::new(body, self.response_bytes_max);
         let mut bytes = Vec::with_capacity(body.size_hint().lower().min(RESERVED_BYTES_MAX) as usize);
         loop {
@@ -149,6 +152,9 @@ impl Pool {
                 return Ok(bytes.into());
             };
             if let Some(data) = frame.map_err(protocol_error)?.data_ref() {
+                if bytes.len() % STEP_BYTES + data.len() >= STEP_BYTES {
+                    progress.advance();
+                }
                 bytes.extend_from_slice(data);
             }
         }

@@ -30,4 +30,4 @@ pub use settings::{ConfigError, Definition, Importance, Kind, UpdateMode, Value,
 pub(crate) use settings::{error, suggestion, value};
 pub use static_config::{Roles, StaticConfig, unknown_names};
 pub use topic_config::{CleanupPolicy, CompressionType, TimestampType, TopicConfig};
-pub use topic_policy::TopicPolicy;
+pub use topic_policy::{TopicPolicy, is_match};

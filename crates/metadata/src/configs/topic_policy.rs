@@ -175,7 +175,7 @@ fn parse_rule(text: &str) -> Result<ConfigRule, ConfigError> {
 
 /// Whether the name matches the pattern, in which `*` stands for any number of characters. The number of steps is at
 /// most the product of both lengths.
-fn is_match(pattern: &str, name: &str) -> bool {
+pub fn is_match(pattern: &str, name: &str) -> bool {
     let Some((beginning, rest)) = pattern.split_once('*') else { return pattern == name };
     let Some(mut name) = name.strip_prefix(beginning) else { return false };
     let mut literals = rest.split('*').peekable();

@@ -9,6 +9,7 @@ use protocol::{ErrorCode, Str};
 use types::Uuid;
 
 use super::{ApiError, Controller, Mutations, Outcome};
+use crate::configs::topic::reason_to_keep;
 
 /// One topic to delete, identified by name or by id. Older request versions only support names.
 struct Wanted {
@@ -123,6 +124,7 @@ impl Controller {
             Some(topic) => {
                 let refused = |error| failed(name.clone(), topic.id, &error);
                 self.check_tiered_deletion(&topic.name).map_err(refused)?;
+                self.check_service_deletion(topic.id, &topic.name).map_err(refused)?;
                 mutations.admit(topic.partitions.len()).map_err(refused)?;
                 Ok((topic.id, topic.name.clone()))
             }
@@ -133,6 +135,16 @@ impl Controller {
                 refuse(one.name.clone(), code, code.message())
             }
         }
+    }
+
+    fn check_service_deletion(&self, id: Uuid, topic: &str) -> Result<(), ApiError> {
+        // Deleting a mirror's copy is the way to repair it.
+        let is_copy = self.image().mirrors().read_only_phase(id).is_some();
+        if !is_copy && let Some(reason) = reason_to_keep(topic, &self.config.file.given) {
+            let message = format!("{topic} cannot be deleted while {reason}.");
+            return Err(ApiError::new(ErrorCode::PolicyViolation, message));
+        }
+        Ok(())
     }
 }
 

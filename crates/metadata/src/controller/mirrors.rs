@@ -13,7 +13,7 @@ use types::Uuid;
 use super::alter_configs::check_length;
 use super::{ApiError, Controller};
 use crate::configs::{Properties, tiered_topic};
-use crate::features::MIRRORS;
+use crate::features::{MIRRORS, MIRRORS_WITH_TIERING};
 use crate::image::{ConfigResource, Partition};
 
 /// Leaves space for the elections and the endings of any cluster's life.
@@ -42,6 +42,9 @@ impl Controller {
                     records.extend(self.change_phase(id, &transition)?);
                     after.insert(name.to_string(), transition.to.to_string());
                     changes_phase = true;
+                }
+                ClientChange::Missed { topic, partition, missed } => {
+                    after.insert(name.to_string(), before.missed(topic, partition).merge(missed).to_string());
                 }
                 ClientChange::Epoch { epoch, .. } if epoch > LEADER_EPOCH_MAX => return Err(refusal()),
                 ClientChange::Epoch { topic, partition, epoch } => {
@@ -78,14 +81,14 @@ impl Controller {
         let entry = TopicEntry::parse(entry).filter(is_valid);
         let entry = entry.ok_or_else(|| invalid("The topic's mirror does not exist.".to_owned()))?;
         check_name(name)?;
-        check_untiered(configs)?;
+        self.check_brokers_can_tier(configs)?;
         Ok(entry.to_record(id))
     }
 
     /// Checks the configs that an existing topic would have.
     pub(super) fn check_mirrored_configs(&self, topic: &str, configs: &Properties) -> Result<(), ApiError> {
         let phase = self.image().topics.id(topic).and_then(|id| self.image().mirrors().read_only_phase(id));
-        phase.map_or(Ok(()), |_| check_untiered(configs))
+        phase.map_or(Ok(()), |_| self.check_brokers_can_tier(configs))
     }
 
     /// Returns the records that go with the change, besides the entry's own.
@@ -110,7 +113,7 @@ impl Controller {
             Some(_) => {}
             None => {
                 check_name(name)?;
-                check_untiered(self.image().properties(&ConfigResource::topic(name)))?;
+                self.check_brokers_can_tier(self.image().properties(&ConfigResource::topic(name)))?;
             }
         }
         if to.phase != Phase::Stopping {
@@ -138,7 +141,7 @@ impl Controller {
         let mirrored: BTreeSet<Uuid> =
             State::new(state).topics().filter(is_mirrored).map(|(id, _)| id).collect();
         state.retain(|key, _| match Key::parse(key) {
-            Some(Key::Topic(id)) => self.image().topics.by_id(id).is_some(),
+            Some(Key::Topic(id) | Key::Missed { topic: id, .. }) => self.image().topics.by_id(id).is_some(),
             Some(Key::Diverged { topic, .. }) => mirrored.contains(&topic),
             Some(Key::Acl { mirror, .. }) => mirrors.contains(mirror),
             _ => true,
@@ -177,6 +180,32 @@ impl Controller {
             ))),
             None => Ok(()),
         }
+    }
+
+    /// A former leader that runs release 0.3.0 could delete what its successor uploads.
+    fn check_brokers_can_tier(&self, configs: &Properties) -> Result<(), ApiError> {
+        for broker in self.image().cluster.brokers.values() {
+            let level = broker.features.get(MIRRORS).map(|(_, max)| *max);
+            if level < Some(MIRRORS_WITH_TIERING) && tiered_topic::is_enabled(configs) {
+                let message = format!(
+                    "Broker {} cannot tier a topic while it is mirrored. Upgrade it first.",
+                    broker.id
+                );
+                return Err(ApiError::new(ErrorCode::InvalidConfig, message));
+            }
+        }
+        Ok(())
+    }
+
+    /// Whether a broker that supports this level of `MIRRORS` may register.
+    pub(super) fn mirrors_admit(&self, level: Option<i16>) -> bool {
+        let image = self.image();
+        let Some(level) = level else { return !image.has_mirrors() };
+        let mirrored = image.mirrors().topics().filter(|(_, entry)| entry.phase != Phase::Stopped);
+        let mut copies = mirrored.filter_map(|(id, _)| image.topics.by_id(id));
+        level >= MIRRORS_WITH_TIERING
+            || !copies
+                .any(|topic| tiered_topic::is_enabled(image.properties(&ConfigResource::topic(&topic.name))))
     }
 
     /// Mirrored logs have the source's producer ids. A new producer with one of them would lose records as duplicates.
@@ -225,14 +254,6 @@ fn check_name(topic: &str) -> Result<(), ApiError> {
         true => Err(invalid(format!("{topic} is an internal topic, and cannot be mirrored."))),
         false => Ok(()),
     }
-}
-
-fn check_untiered(configs: &Properties) -> Result<(), ApiError> {
-    if !tiered_topic::is_enabled(configs) {
-        return Ok(());
-    }
-    let message = "A topic cannot be tiered while it is mirrored.";
-    Err(ApiError::new(ErrorCode::InvalidConfig, message))
 }
 
 fn invalid(message: String) -> ApiError {

@@ -98,7 +98,8 @@ impl Controller {
         if !listed(METADATA_VERSION) {
             return Err(ErrorCode::InvalidRegistration);
         }
-        if !listed(MIRRORS) && self.image().has_mirrors() {
+        let mirrors = request.features.iter().find(|feature| feature.name == *MIRRORS);
+        if !self.mirrors_admit(mirrors.map(|feature| feature.max_supported_version)) {
             return Err(ErrorCode::UnsupportedVersion);
         }
         let missing = self.image().features.iter().any(|(name, level)| *level > 0 && !listed(name));

@@ -1,15 +1,15 @@
 //! Enforces the operator's rules for topics (`configs::TopicPolicy`) when a topic is created, or when its partitions
-//! or configs change. Internal topics are exempt, because brokers create them according to their own configs.
+//! or configs change. Internal topics and those of services are exempt, because nodes create them by their own configs.
 
 use protocol::ErrorCode;
 
 use super::{ApiError, Controller};
-use crate::configs::topic::{REMOTE_LOG_METADATA, is_internal};
+use crate::configs::topic::{is_internal, is_of_service};
 use crate::configs::{Properties, Scope, TopicPolicy, lookup};
 
 impl Controller {
     fn topic_policy(&self, topic: &str) -> Option<&TopicPolicy> {
-        let is_exempt = is_internal(topic) || topic == REMOTE_LOG_METADATA;
+        let is_exempt = is_internal(topic) || is_of_service(topic, &self.config.file.given);
         (!is_exempt).then_some(&self.config.file.topic_policy)
     }
 

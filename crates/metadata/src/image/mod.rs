@@ -147,6 +147,13 @@ impl MetadataImage {
         mirror_rules::state::State::new(self.properties(&ConfigResource::mirrors()))
     }
 
+    /// The broker that copies the topics, offsets and ACLs of all mirrors.
+    pub fn mirror_coordinator(&self) -> Option<i32> {
+        let active =
+            self.cluster.brokers.values().filter(|broker| !broker.fenced && !broker.in_controlled_shutdown);
+        active.map(|broker| broker.id).min()
+    }
+
     pub fn has_mirrors(&self) -> bool {
         self.mirrors().entries().any(|(key, _)| matches!(key, mirror_rules::state::Key::Setting { .. }))
     }

@@ -114,7 +114,7 @@ fn a_mirror_is_deleted_only_when_no_topic_needs_it() {
 }
 
 #[test]
-fn a_mirrored_topic_is_not_tiered_and_does_not_keep_its_creation_key() {
+fn a_copy_is_not_tiered_on_an_older_broker_and_does_not_keep_its_creation_key() {
     let (mut cluster, _) = mirroring();
     assert!(
         alter_resource(&mut cluster, 2, "t", &[("remote.storage.enable", "true")])

@@ -8,7 +8,7 @@ use protocol::messages::incremental_alter_configs_request::{AlterConfigsResource
 use protocol::records::metadata::{ConfigRecord, MetadataRecord};
 use types::Uuid;
 
-use super::{Key, RESOURCE, RESOURCE_TYPE, State, TopicEntry, Transition};
+use super::{Key, Missed, RESOURCE, RESOURCE_TYPE, State, TopicEntry, Transition};
 
 /// Sets or deletes one key. It has no `Debug`, because a setting may be a password.
 pub struct Change<'a> {
@@ -32,6 +32,11 @@ impl<'a> Change<'a> {
 
     pub fn diverged(topic: Uuid, partition: i32, has_diverged: bool) -> Change<'a> {
         Change { key: Key::Diverged { topic, partition }, value: has_diverged.then(|| "true".to_owned()) }
+    }
+
+    /// The controller merges it with what is stored.
+    pub fn missed(topic: Uuid, partition: i32, missed: Missed) -> Change<'a> {
+        Change { key: Key::Missed { topic, partition }, value: Some(missed.to_string()) }
     }
 
     pub fn epoch(topic: Uuid, partition: i32, epoch: i32) -> Change<'a> {
@@ -68,6 +73,11 @@ pub enum ClientChange<'a> {
     /// A value that is stored as it is.
     Set(&'a str),
     Phase(Uuid, Transition),
+    Missed {
+        topic: Uuid,
+        partition: i32,
+        missed: Missed,
+    },
     Epoch {
         topic: Uuid,
         partition: i32,
@@ -82,6 +92,9 @@ impl<'a> ClientChange<'a> {
         Some(match Key::parse(name).filter(|key| key.to_string() == name)? {
             Key::Setting { .. } | Key::Acl { .. } | Key::Diverged { .. } => {
                 value.map_or(ClientChange::Delete, ClientChange::Set)
+            }
+            Key::Missed { topic, partition } => {
+                ClientChange::Missed { topic, partition, missed: Missed::parse(value?)? }
             }
             Key::Topic(id) => ClientChange::Phase(id, Transition::parse(value?)?),
             Key::Epoch { topic, partition } => {

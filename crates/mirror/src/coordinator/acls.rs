@@ -6,37 +6,67 @@ use std::collections::BTreeSet;
 use client::{
     Acl, AclFilter, AclOperation, AclPermission, Admin, ErrorCode, PatternType, ResourcePattern, ResourceType,
 };
-use mirror_rules::state::{Change, Key};
+use mirror_rules::keys::ACLS_FROZEN;
+use mirror_rules::state::{Change, Key, Phase};
 
 use crate::service::Mirror;
-use crate::{Error, Result, Settings};
+use crate::settings::AclFreeze;
+use crate::{Destination, Error, Result, Settings, Source};
 
 /// Each is a record of the metadata log, and a request's records are one batch.
 const ACLS_PER_REQUEST_MAX: usize = 1000;
 
 pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
-    if !mirror.settings.discovers || mirror.settings.acls.is_empty() {
-        return Ok(Vec::new());
+    if mirror.settings.acl_freeze != AclFreeze::Frozen {
+        copy_changes(mirror).await?;
+    }
+    if mirror.settings.acl_freeze == AclFreeze::Requested {
+        mirror.destination.change(vec![Change::setting(&mirror.name, ACLS_FROZEN, Some("true"))]).await?;
+    }
+    Ok(Vec::new())
+}
+
+async fn copy_changes(mirror: &Mirror) -> Result<()> {
+    let topics = mirror.plan().topics_of(&mirror.name);
+    // A pause turns the discovery off, but a freeze still needs its last copy.
+    let is_last_copy = mirror.settings.acl_freeze == AclFreeze::Requested
+        && topics.iter().any(|topic| topic.entry.phase < Phase::Stopping);
+    if !(mirror.settings.discovers || is_last_copy) || mirror.settings.acls.is_empty() {
+        return Ok(());
     }
     let own = &mirror.destination.admin;
     // The preflight check names a cluster without an authorizer.
-    let Some(present) = read(own).await? else { return Ok(Vec::new()) };
+    let Some(present) = read(own).await? else { return Ok(()) };
     let Some(mut wanted) = read(&mirror.source()?.admin).await.map_err(Error::Source)? else {
-        return Ok(Vec::new());
+        return Ok(());
     };
     // The ACLs of another cluster at the source's address must not replace the copied ones.
     mirror.source()?.topics(Some(&[])).await?;
-    wanted.retain(|acl| is_copied(acl, &mirror.settings));
-    let note = async |acls: &[Acl], is_noted: bool| {
-        let texts: Vec<String> = acls.iter().map(encode).collect();
-        let changes = texts.iter().map(|acl| Change::acl(&mirror.name, acl, is_noted));
-        mirror.destination.change(changes.collect()).await
+    // A topic whose mirror has ended no longer follows the source.
+    let ended: BTreeSet<&str> = topics
+        .iter()
+        .filter(|topic| topic.entry.phase >= Phase::Stopping)
+        .map(|topic| &*topic.name)
+        .collect();
+    let has_ended = |acl: &Acl| {
+        let ResourcePattern { resource_type, name, pattern_type } = &acl.resource;
+        *resource_type == ResourceType::Topic
+            && *pattern_type == PatternType::Literal
+            && ended.contains(name.as_str())
     };
-    let mut new: Vec<Acl> = wanted.difference(&present).cloned().collect();
+    wanted.retain(|acl| is_copied(acl, &mirror.settings));
+    let (of_ended, mut new): (Vec<Acl>, Vec<Acl>) = wanted.difference(&present).cloned().partition(has_ended);
+    // A pattern also reaches the ended topics, so it must not arrive without its exceptions.
+    let is_exception = |acl: &Acl| {
+        acl.permission == AclPermission::Deny
+            && new.iter().any(|other| allows_topic(other, &acl.resource.name))
+    };
+    let exceptions: Vec<Acl> = of_ended.into_iter().filter(is_exception).collect();
+    new.extend(exceptions);
     // In between, a client must not get a permission that a later ACL denies.
     new.sort_by_key(|acl| acl.permission != AclPermission::Deny);
     for acls in new.chunks(ACLS_PER_REQUEST_MAX) {
-        note(acls, true).await?;
+        note(&mirror.destination, &mirror.name, acls, true).await?;
         own.create_acls(acls).await?;
     }
     let plan = mirror.plan();
@@ -44,13 +74,46 @@ pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
         Key::Acl { mirror: owner, acl } if owner == mirror.name => decode(acl),
         _ => None,
     });
-    let mut gone: Vec<Acl> = noted.filter(|acl| !wanted.contains(acl)).collect();
+    let mut gone: Vec<Acl> = noted.filter(|acl| !wanted.contains(acl) && !has_ended(acl)).collect();
     gone.sort_by_key(|acl| acl.permission == AclPermission::Deny);
     for acls in gone.chunks(ACLS_PER_REQUEST_MAX) {
         own.delete_acls(&Vec::from_iter(acls.iter().cloned().map(AclFilter::from))).await?;
-        note(acls, false).await?;
+        note(&mirror.destination, &mirror.name, acls, false).await?;
     }
-    Ok(Vec::new())
+    Ok(())
+}
+
+fn allows_topic(acl: &Acl, topic: &str) -> bool {
+    let ResourcePattern { resource_type, name, pattern_type } = &acl.resource;
+    let matches =
+        if *pattern_type == PatternType::Prefixed { topic.starts_with(name.as_str()) } else { name == "*" };
+    acl.permission == AclPermission::Allow && *resource_type == ResourceType::Topic && matches
+}
+
+/// Gives the mirror the ACLs that both clusters have, so that revocations reach an old primary too. Returns the ACLs
+/// that the source lacks.
+pub async fn adopt(
+    destination: &Destination,
+    source: &Source,
+    mirror: &str,
+    settings: &Settings,
+) -> Result<Vec<Acl>> {
+    let mut present = read(&destination.admin).await?.unwrap_or_default();
+    present.retain(|acl| is_copied(acl, settings));
+    if present.is_empty() {
+        return Ok(Vec::new());
+    }
+    let Some(wanted) = read(&source.admin).await.map_err(Error::Source)? else { return Ok(Vec::new()) };
+    let (common, own): (Vec<Acl>, Vec<Acl>) = present.into_iter().partition(|acl| wanted.contains(acl));
+    for acls in common.chunks(ACLS_PER_REQUEST_MAX) {
+        note(destination, mirror, acls, true).await?;
+    }
+    Ok(own)
+}
+
+async fn note(destination: &Destination, mirror: &str, acls: &[Acl], is_noted: bool) -> Result<()> {
+    let texts: Vec<String> = acls.iter().map(encode).collect();
+    destination.change(texts.iter().map(|acl| Change::acl(mirror, acl, is_noted)).collect()).await
 }
 
 /// `None` if the cluster has no authorizer.

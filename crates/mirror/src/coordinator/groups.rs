@@ -10,7 +10,7 @@ use mirror_rules::copying::group_offset;
 use protocol::messages::DescribeClusterRequest;
 
 use crate::requests;
-use crate::{Destination, Error, MirroredTopic, Result, Settings, Source};
+use crate::{Error, MirroredTopic, Result, Settings, Source};
 
 const REQUESTS_IN_FLIGHT: usize = 16;
 const RETRY_TIME: Duration = Duration::from_secs(2);
@@ -31,7 +31,8 @@ pub type Groups = BTreeMap<String, Group>;
 
 pub struct Failure {
     /// Consumers that try the copy under the name of a source's group keep their own offsets.
-    pub has_members: bool,
+    /// And a commit is fenced if an ending or another coordinator has come in between.
+    pub is_expected: bool,
     pub text: String,
 }
 
@@ -110,8 +111,7 @@ pub fn retain_topics(groups: &mut Groups, topics: &[MirroredTopic]) {
 }
 
 /// Commits the offsets that differ. None is beyond the end of its copy.
-pub async fn write(destination: &Destination, groups: &Groups) -> Result<Vec<Failure>> {
-    let own = &destination.admin;
+pub async fn write(own: &Admin, groups: &Groups) -> Result<Vec<Failure>> {
     let partitions: BTreeSet<&TopicPartition> =
         groups.values().flat_map(|group| group.offsets.keys()).collect();
     // ListOffsets would count the new producers' records if this broker has not learned of an ending.
@@ -123,7 +123,7 @@ pub async fn write(destination: &Destination, groups: &Groups) -> Result<Vec<Fai
         let has_members = matches!(error.code(), Some(ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup));
         let cause = if has_members { "it has members in this cluster".to_owned() } else { error.to_string() };
         Some(Failure {
-            has_members,
+            is_expected: has_members || error.code() == Some(ErrorCode::PolicyViolation),
             text: format!("the offsets of the group {name} are not copied: {cause}"),
         })
     });

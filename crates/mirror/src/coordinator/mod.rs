@@ -2,9 +2,12 @@
 //! Each runs by itself, so a source that is down does not hold up a failover.
 
 pub mod acls;
+mod audit;
+pub mod configs;
 pub mod endings;
 pub mod groups;
 mod promotion;
+mod restore;
 pub mod topics;
 
 use std::cell::{Cell, RefCell};
@@ -12,10 +15,14 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use client::{Admin, Cluster, TopicPartition};
+use mirror_rules::copying::committer_client_id;
 use mirror_rules::state::Phase;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
+use crate::contents::Digest;
+use crate::defects::Lacking;
 use crate::service::Mirror;
 use crate::{MirroredTopic, ReportLine, Result};
 
@@ -26,6 +33,8 @@ enum Subject {
     Topics,
     Groups,
     Acls,
+    Offsets,
+    Keys,
 }
 
 pub struct Coordinator {
@@ -35,23 +44,41 @@ pub struct Coordinator {
     waiting: RefCell<BTreeMap<Phase, String>>,
     /// Held while offsets are copied, so that older ones never follow the last ones of a promotion.
     copies_offsets: Mutex<()>,
+    /// The same for ACLs.
+    copies_acls: Mutex<()>,
+    /// Its client id lets the groups' coordinators fence this one.
+    committer: Admin,
     /// The groups that have had offsets to copy, and whether they are share groups.
     known_groups: RefCell<BTreeMap<String, bool>>,
     /// The result of `groups::hidden`. The source logs each refusal, so it is asked only once, and for a promotion.
     hidden_groups: RefCell<Option<Option<String>>>,
+    /// A default of the source that this cluster's rules for topics refuse.
+    refused_default: RefCell<Option<String>>,
     paused_since: Cell<Option<Instant>>,
+    /// The last result of `defects::lacking_offsets`. It stays while the source is down, for a failover to report.
+    lacking: RefCell<Lacking>,
+    /// The source's last records that a promotion has read, with their offsets and when. A quota may allow only a few
+    /// in each attempt.
+    last_records: RefCell<BTreeMap<TopicPartition, (i64, Instant, Digest)>>,
 }
 
 impl Coordinator {
     pub fn new(mirror: Rc<Mirror>) -> Coordinator {
+        let mut options = mirror.destination.admin.cluster.options().clone();
+        options.config.client_id = committer_client_id(mirror.plan().node);
         Coordinator {
+            committer: Admin::new(Cluster::with_options(options)),
             mirror,
             problems: RefCell::default(),
             waiting: RefCell::default(),
             copies_offsets: Mutex::default(),
+            copies_acls: Mutex::default(),
             known_groups: RefCell::default(),
             hidden_groups: RefCell::default(),
+            refused_default: RefCell::default(),
             paused_since: Cell::default(),
+            lacking: RefCell::default(),
+            last_records: RefCell::default(),
         }
     }
 
@@ -64,8 +91,9 @@ impl Coordinator {
             line.add_problem(problem);
         }
         line.topic_problem = problems.get(&Subject::Topics).and_then(|problems| problems.first().cloned());
-        line.warning = self.hidden_groups.borrow().clone().flatten();
-        line.has_refreshed = problems.len() == 3;
+        let warnings = [self.hidden_groups.borrow().clone().flatten(), self.refused_default.borrow().clone()];
+        line.warning = warnings.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"));
+        line.has_refreshed = problems.range(..=Subject::Acls).count() == 3;
         let has_topics = |wanted: Phase| !self.topics_in(|phase| phase == wanted).is_empty();
         let waiting = self.waiting.borrow();
         line.waiting = waiting.iter().rfind(|(phase, _)| has_topics(**phase)).map(|(_, why)| why.clone());
@@ -76,10 +104,17 @@ impl Coordinator {
     }
 
     pub async fn run(self: Rc<Self>) {
+        if self.mirror.settings.is_restore() {
+            // A promotion always fails, but its command learns why.
+            tokio::join!(self.watch_restore_forever(), self.promote_forever(), self.end_forever());
+            return;
+        }
         tokio::join!(
-            self.refresh(Subject::Topics, async || topics::copy(&self.mirror).await),
+            self.refresh(Subject::Topics, async || Ok(self.copy_topics().await?.into_values().collect())),
             self.refresh(Subject::Groups, async || self.copy_offsets().await),
-            self.refresh(Subject::Acls, async || acls::copy(&self.mirror).await),
+            self.refresh(Subject::Acls, async || self.copy_acls().await),
+            self.refresh(Subject::Offsets, async || self.find_lacking_offsets().await),
+            self.refresh(Subject::Keys, async || self.compare_keys().await),
             self.promote_forever(),
             self.end_forever()
         );
@@ -93,6 +128,7 @@ impl Coordinator {
                 sleep(CHECK_INTERVAL).await;
                 continue;
             }
+            let topic_count = self.mirror.plan().topic_count();
             let outcome = copy().await;
             // One failure that may pass is not worth an alert.
             let is_first_failure = !has_failed && outcome.as_ref().is_err_and(|error| error.is_retriable());
@@ -102,17 +138,37 @@ impl Coordinator {
                 continue;
             }
             let what = match subject {
-                Subject::Topics => "topics",
-                Subject::Groups => "group offsets",
-                Subject::Acls => "ACLs",
+                Subject::Topics => "topics are not copied",
+                Subject::Groups => "group offsets are not copied",
+                Subject::Acls => "ACLs are not copied",
+                Subject::Offsets => "log start offsets are not compared",
+                Subject::Keys => "keys are not compared",
             };
-            let problems = outcome.unwrap_or_else(|error| vec![format!("{what} are not copied: {error}")]);
+            let problems = outcome.unwrap_or_else(|error| vec![format!("{what}: {error}")]);
             let known = self.problems.borrow_mut().insert(subject, problems.clone()).unwrap_or_default();
             for problem in problems.iter().filter(|problem| !known.contains(problem)) {
                 tracing::warn!("mirror {}: {problem}", self.mirror.name);
             }
-            sleep(self.mirror.settings.refresh_interval).await;
+            // A new copy needs the rest of its configs, and one that now follows the source is no conflict any more.
+            let is_outdated =
+                || subject == Subject::Topics && self.mirror.plan().topic_count() != topic_count;
+            let due = Instant::now() + self.mirror.settings.refresh_interval;
+            while Instant::now() < due && !is_outdated() {
+                sleep(CHECK_INTERVAL).await;
+            }
         }
+    }
+
+    async fn copy_topics(&self) -> Result<topics::Problems> {
+        let mut warning = None;
+        let problems = topics::copy(&self.mirror, &mut warning).await?;
+        self.refused_default.replace(warning);
+        Ok(problems)
+    }
+
+    async fn copy_acls(&self) -> Result<Vec<String>> {
+        let _guard = self.copies_acls.lock().await;
+        acls::copy(&self.mirror).await
     }
 
     async fn copy_offsets(&self) -> Result<Vec<String>> {
@@ -122,14 +178,12 @@ impl Coordinator {
         let mut topics = self.topics_in(Phase::is_copying);
         if !found.is_empty() {
             // Offsets in another history than the copy's mean nothing here.
-            let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
-            let originals = self.mirror.source()?.topics(Some(&names)).await?;
-            topics.retain(|topic| originals.original(topic).is_ok() && !self.has_diverged(topic));
+            topics = self.comparable(topics).await?;
         }
         groups::retain_topics(&mut found, &topics);
-        let failures = groups::write(&self.mirror.destination, &found).await?;
+        let failures = groups::write(&self.committer, &found).await?;
         problems
-            .extend(failures.into_iter().filter(|failure| !failure.has_members).map(|failure| failure.text));
+            .extend(failures.into_iter().filter(|failure| !failure.is_expected).map(|failure| failure.text));
         Ok(problems)
     }
 

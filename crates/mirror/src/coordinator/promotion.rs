@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::TopicPartition;
+use client::{Connection, TopicPartition};
+use futures_util::{StreamExt, stream};
 use mirror_rules::SourceLog;
 use mirror_rules::command::Command;
 use mirror_rules::promotion::{self, Completeness, QUIET_TIME};
@@ -12,15 +13,20 @@ use mirror_rules::state::Phase;
 use tokio::time::{Instant, sleep};
 
 use super::groups::{self, Groups};
-use super::{CHECK_INTERVAL, Coordinator, Subject, topics};
+use super::{CHECK_INTERVAL, Coordinator, Subject};
 use crate::contents;
+use crate::defects::{self, Defect};
 use crate::error::refuse;
-use crate::requests::{self, Bound, all, at_leaders};
+use crate::requests::{self, Asked, Bound, Results, all, at_leaders};
 use crate::{Error, MirroredTopic, Result};
 
 /// A promotion whose command has ended must not happen by surprise in some later lull. A command that runs asks again.
 const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(30);
 const RETRY_TIME: Duration = Duration::from_secs(1);
+
+/// For this long, a record that was read from the source is not read again. The copier compares it at each reconnect.
+const RECORD_AGE_MAX: Duration = Duration::from_secs(600);
+const RECORDS_IN_FLIGHT: usize = 4;
 
 type Ends = BTreeMap<TopicPartition, i64>;
 
@@ -65,16 +71,27 @@ impl Coordinator {
         let offsets = self.all_groups(topics).await?;
         self.check_consumers(&offsets).await?;
         // The last changes of configs, and topics that the operator will want to promote too.
-        let problems = topics::copy(mirror).await?;
-        self.problems.borrow_mut().insert(Subject::Topics, problems);
+        let problems = self.copy_topics().await?;
+        self.problems.borrow_mut().insert(Subject::Topics, problems.values().cloned().collect());
+        if let Some(problem) = topics.iter().find_map(|topic| problems.get(&*topic.name)) {
+            refuse!("{problem}");
+        }
+        if let Err(error) = self.copy_acls().await {
+            refuse!(
+                "the ACLs are not copied: {error}. To go on without them, set the mirror's acls.frozen to true"
+            );
+        }
+        // For the warnings of the command. `check_defects` reports a failure that concerns these topics.
+        drop(self.find_lacking_offsets().await);
         tokio::time::sleep_until(began + QUIET_TIME).await;
         self.check_unchanged(topics, &ends).await?;
         self.check_complete(&ends).await?;
+        self.check_defects(topics, &ends).await?;
         let later = self.all_groups(topics).await?;
         if let Some(name) = promotion::committing_group(&offsets, &later) {
             refuse!("the group {name} still commits offsets in the source");
         }
-        if let Some(failure) = groups::write(&mirror.destination, &offsets).await?.into_iter().next() {
+        if let Some(failure) = groups::write(&self.committer, &offsets).await?.into_iter().next() {
             return Err(Error::Refused(failure.text));
         }
         self.check_unchanged(topics, &ends).await?;
@@ -129,8 +146,11 @@ impl Coordinator {
         let starts =
             requests::offsets_at_leaders(source, ends.keys().cloned(), Bound::Start, RETRY_TIME).await;
         let lasts = copies.iter().filter_map(|(name, copy)| Some((name.clone(), copy.last_committed()?)));
+        let read_originals = async |connection: &Connection, asked: &Asked<i64>| {
+            self.last_source_records(connection, asked).await
+        };
         let (originals, copied) = tokio::join!(
-            at_leaders(source, lasts.clone().collect(), RETRY_TIME, contents::digests),
+            at_leaders(source, lasts.clone().collect(), RETRY_TIME, read_originals),
             at_leaders(own, lasts.collect(), RETRY_TIME, contents::digests)
         );
         let originals = all(originals).map_err(Error::Source)?;
@@ -147,10 +167,49 @@ impl Coordinator {
             match promotion::completeness(copy.position, copy.high_watermark, &log) {
                 Completeness::Complete => {}
                 Completeness::Lagging => refuse!("{name} is not copied to its end"),
-                Completeness::Diverged => refuse!("{name} has records that the source has lost"),
+                Completeness::Diverged => {
+                    // The operator will replace the record.
+                    self.last_records.borrow_mut().remove(&name);
+                    refuse!("{name} has records that the source has lost")
+                }
             }
         }
         Ok(())
+    }
+
+    async fn last_source_records(
+        &self,
+        connection: &Connection,
+        asked: &Asked<i64>,
+    ) -> Results<contents::Digest> {
+        self.last_records.borrow_mut().retain(|_, (_, read_at, _)| read_at.elapsed() < RECORD_AGE_MAX);
+        let read = asked.iter().map(async |(name, &(_, offset))| {
+            let known = self.last_records.borrow().get(name).copied();
+            if let Some((_, _, digest)) = known.filter(|known| known.0 == offset) {
+                return (name.clone(), Ok(digest));
+            }
+            let outcome = contents::read_digest(connection, name, offset).await;
+            if let Ok(digest) = outcome {
+                self.last_records.borrow_mut().insert(name.clone(), (offset, Instant::now(), digest));
+            }
+            (name.clone(), outcome)
+        });
+        stream::iter(read).buffered(RECORDS_IN_FLIGHT).collect().await
+    }
+
+    /// The copies must be complete, so that their copiers have stored what they have missed.
+    async fn check_defects(&self, topics: &[MirroredTopic], ends: &Ends) -> Result<()> {
+        let destination = &self.mirror.destination;
+        let mut found =
+            defects::find(destination, &self.mirror.source()?, self.mirror.plan().state(), topics).await?;
+        for (name, stable) in
+            defects::list(&destination.admin, ends.keys().cloned().collect(), Bound::LastStable).await?
+        {
+            if stable < ends[&name] {
+                found.insert(name, Defect::OpenTransaction(stable));
+            }
+        }
+        found.first_key_value().map_or(Ok(()), |(name, defect)| Err(Error::Refused(defect.explain(name))))
     }
 
     /// A consumer that still runs would process records after its last copied offset.

@@ -1,42 +1,30 @@
 //! Creates the source's new topics and partitions here, and copies their configs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use client::{Admin, ConfigChange, ConfigResource, Properties};
-use metadata::configs::{Scope, lookup};
-use mirror_rules::state::{CREATION_KEY, Phase, TopicEntry};
+use client::{Admin, ConfigChange, ConfigResource};
+use mirror_rules::state::{CREATION_KEY, Change, Phase, TopicEntry};
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use protocol::messages::describe_configs_response::DescribeConfigsResourceResult as Config;
 use protocol::messages::metadata_response::MetadataResponseTopic;
 
+use super::configs::{CopiedConfigs, differences, ends_compaction, select, tiering_changes};
 use crate::service::Mirror;
 use crate::{Error, MirroredTopic, Result, Settings};
 
-const SET_ON_TOPIC: i8 = 1;
-const DEFAULT: i8 = 5;
-/// These decide which records a topic keeps, so this cluster's defaults must not replace the source's.
-const ALWAYS_COPIED: [&str; 4] = ["cleanup.policy", "delete.retention.ms", "retention.bytes", "retention.ms"];
 /// The controller refuses a request that makes 10,000 records.
 const RECORDS_PER_REQUEST_MAX: usize = 5_000;
 
-/// The configs that a copy gets.
-#[derive(Default)]
-pub struct CopiedConfigs {
-    pub values: Properties,
-    /// The settings of the topic that this release does not have or accept.
-    pub unknown: Vec<String>,
-    pub is_tiered: bool,
-}
+/// The problem of each topic that has one.
+pub(super) type Problems = BTreeMap<String, String>;
 
-/// Returns the problems of single topics.
-pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
+pub(super) async fn copy(mirror: &Mirror, warning: &mut Option<String>) -> Result<Problems> {
     let settings = &mirror.settings;
     let own = &mirror.destination.admin;
     let known = mirror.plan().topics_of(&mirror.name);
     let copied: Vec<&MirroredTopic> = known.iter().filter(|topic| topic.entry.phase.is_copying()).collect();
     if copied.is_empty() && !settings.discovers {
-        return Ok(Vec::new());
+        return Ok(Problems::new());
     }
     let source = mirror.source()?.topics(None).await?;
     let mut problems = Vec::new();
@@ -54,10 +42,10 @@ pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
             match existing.get(name) {
                 None => match source.get(name) {
                     Ok(topic) => new.push((name.as_str(), topic)),
-                    Err(error) => problems.push(format!("{name} is not mirrored: {error}")),
+                    Err(error) => problems.push((name.clone(), format!("{name} is not mirrored: {error}"))),
                 },
                 Some(id) if plan.state().topic(*id).is_some_and(|entry| entry.mirror == mirror.name) => {}
-                Some(_) => problems.push(conflict(&mirror.name, name)),
+                Some(_) => problems.push((name.clone(), conflict(&mirror.name, name))),
             }
         }
     }
@@ -71,7 +59,10 @@ pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
         match found {
             Ok(found) => drop(configs.insert(name, select(&found, settings))),
             Err(error) => {
-                problems.push(format!("the configs of {name} cannot be read in the source: {error}"))
+                problems.push((
+                    name.clone(),
+                    format!("the configs of {name} cannot be read in the source: {error}"),
+                ));
             }
         }
     }
@@ -84,19 +75,90 @@ pub(super) async fn copy(mirror: &Mirror) -> Result<Vec<String>> {
         if count > topic.partition_count
             && let Err(error) = own.create_partitions(vec![more]).await
         {
-            problems.push(format!("{} does not get its new partitions: {error}", topic.name));
+            let text = format!("{} does not get its new partitions: {error}", topic.name);
+            problems.push((topic.name.to_string(), text));
         }
     }
-    for (name, current) in own.topic_configs(names).await? {
+    problems.extend(copy_configs(mirror, &configs, warning).await?);
+    Ok(problems.into_iter().collect())
+}
+
+/// Also changes the new topics, because only they show this cluster's defaults.
+async fn copy_configs(
+    mirror: &Mirror,
+    configs: &BTreeMap<String, CopiedConfigs>,
+    warning: &mut Option<String>,
+) -> Result<Problems> {
+    let own = &mirror.destination.admin;
+    let can_tier =
+        configs.values().any(|copied| copied.is_tiered) && mirror.destination.has_tiered_storage().await?;
+    let mirrored = mirror.plan().topics_of(&mirror.name);
+    let copies = mirrored.iter().filter(|topic| topic.entry.phase.is_copying()).map(|topic| &*topic.name);
+    let mut problems = Problems::new();
+    for (name, current) in own.topic_configs(copies).await? {
         let (Ok(current), Some(wanted)) = (current, configs.get(&name)) else { continue };
-        let changes = differences(&current, &wanted.values, settings);
-        if !changes.is_empty()
-            && let Err(error) = own.alter_configs(&ConfigResource::Topic(name.clone()), &changes).await
-        {
-            problems.push(format!("the configs of {name} are not copied: {error}"));
+        let tiering = if can_tier { tiering_changes(&current, wanted) } else { Vec::new() };
+        let ends_compaction = ends_compaction(&current, wanted);
+        let compacted = mirrored.iter().filter(|topic| ends_compaction && *topic.name == name);
+        // Before the change in case of a crash, and after it because the cleaner runs until then.
+        request_comparison(mirror, compacted.clone(), 1).await?;
+        let resource = ConfigResource::Topic(name.clone());
+        let [defaults, changes] = differences(&current, wanted, &mirror.settings);
+        let mut outcome = alter_each(own, &resource, &changes).await;
+        match alter_each(own, &resource, &defaults).await {
+            Err(error) if error.code() == Some(client::ErrorCode::PolicyViolation) => {
+                *warning = Some(format!("{name} does not get a default of the source: {error}"));
+            }
+            other => outcome = outcome.and(other),
+        }
+        request_comparison(mirror, compacted, 2).await?;
+        if !tiering.is_empty() {
+            outcome = outcome.and(own.alter_configs(&resource, &tiering).await);
+        }
+        if let Err(error) = outcome {
+            let text =
+                format!("a config of {name} is not copied, and is not in topic.properties.exclude: {error}");
+            problems.insert(name, text);
         }
     }
     Ok(problems)
+}
+
+/// A config that this cluster refuses does not hold back the others.
+async fn alter_each(
+    own: &Admin,
+    resource: &ConfigResource,
+    changes: &[ConfigChange],
+) -> std::result::Result<(), client::Error> {
+    if changes.is_empty() {
+        return Ok(());
+    }
+    let outcome = own.alter_configs(resource, changes).await;
+    if changes.len() == 1 || outcome.as_ref().err().is_none_or(client::Error::is_retriable) {
+        return outcome;
+    }
+    let mut outcome = Ok(());
+    for change in changes.chunks(1) {
+        outcome = outcome.and(own.alter_configs(resource, change).await);
+    }
+    outcome
+}
+
+/// Has the coordinator compare the topics with the source. The plan may lack the last request, which `step` must pass.
+async fn request_comparison<'a>(
+    mirror: &Mirror,
+    topics: impl Iterator<Item = &'a MirroredTopic>,
+    step: i64,
+) -> Result<()> {
+    let mut changes = Vec::new();
+    for topic in topics {
+        for partition in 0..topic.partition_count {
+            let mut missed = mirror.plan().state().missed(topic.id, partition);
+            missed.compactions += step;
+            changes.push(Change::missed(topic.id, partition, missed));
+        }
+    }
+    mirror.destination.change(changes).await
 }
 
 pub fn conflict(mirror: &str, topic: &str) -> String {
@@ -104,44 +166,6 @@ pub fn conflict(mirror: &str, topic: &str) -> String {
         "{topic} is not mirrored, because this cluster has a topic of that name. If it is the same topic, run \
          `barnabas mirror follow {mirror} --topic {topic}`. Otherwise add it to topics.exclude, or delete it"
     )
-}
-
-/// A value that the source's brokers give all their topics is copied too.
-pub fn select(configs: &[Config], settings: &Settings) -> CopiedConfigs {
-    let mut copied = CopiedConfigs::default();
-    for config in configs {
-        let name = config.name.as_str();
-        let Some(value) = config.value.as_deref() else { continue };
-        copied.is_tiered |= name == "remote.storage.enable" && value == "true";
-        if !is_copied(name, settings) || config.config_source == DEFAULT && !ALWAYS_COPIED.contains(&name) {
-            continue;
-        }
-        match lookup(Scope::Topic, name)
-            .map(|definition| definition.parse(value).and_then(|value| definition.validate(&value)))
-        {
-            Some(Ok(())) => drop(copied.values.insert(name.to_owned(), value.to_owned())),
-            _ if config.config_source == SET_ON_TOPIC => copied.unknown.push(format!("{name}={value}")),
-            _ => {}
-        }
-    }
-    copied
-}
-
-fn is_copied(name: &str, settings: &Settings) -> bool {
-    let is_of_tiering = name.starts_with("remote.") || name.starts_with("local.retention.");
-    !is_of_tiering && settings.topic_properties.matches(name)
-}
-
-fn differences(current: &[Config], wanted: &Properties, settings: &Settings) -> Vec<ConfigChange> {
-    let own = current.iter().filter(|config| config.config_source == SET_ON_TOPIC);
-    let own: BTreeMap<&str, &str> =
-        own.filter_map(|config| Some((config.name.as_str(), config.value.as_deref()?))).collect();
-    let changed = wanted.iter().filter(|(name, value)| own.get(name.as_str()) != Some(&value.as_str()));
-    let removed = own.keys().filter(|name| is_copied(name, settings) && !wanted.contains_key(**name));
-    changed
-        .map(|(name, value)| ConfigChange::set(name, value))
-        .chain(removed.map(|name| ConfigChange::delete(*name)))
-        .collect()
 }
 
 fn creatable(
@@ -162,21 +186,24 @@ fn creatable(
         name: name.into(),
         value: Some(value.into()),
     };
-    // A partition that is being moved has more replicas for a while.
-    let replicas =
-        original.partitions.iter().map(|partition| partition.replica_nodes.len()).min().unwrap_or(1);
-    let like_source = replicas.min(mirror.plan().broker_count).max(1) as i16;
     CreatableTopic {
         name: name.into(),
         num_partitions: original.partitions.len() as i32,
-        replication_factor: mirror.settings.replication_factor.unwrap_or(like_source),
+        replication_factor: replication_factor(original, &mirror.settings, mirror.plan().broker_count),
         assignments: Vec::new(),
         configs: values.into_iter().map(config).collect(),
     }
 }
 
-async fn create(own: &Admin, mut topics: Vec<CreatableTopic>) -> Result<BTreeSet<String>> {
-    let mut problems = BTreeSet::new();
+pub fn replication_factor(original: &MetadataResponseTopic, settings: &Settings, broker_count: usize) -> i16 {
+    // A partition that is being moved has more replicas for a while.
+    let replicas =
+        original.partitions.iter().map(|partition| partition.replica_nodes.len()).min().unwrap_or(1);
+    settings.replication_factor.unwrap_or(replicas.min(broker_count).max(1) as i16)
+}
+
+async fn create(own: &Admin, mut topics: Vec<CreatableTopic>) -> Result<Problems> {
+    let mut problems = Problems::new();
     while !topics.is_empty() {
         let mut records = 0;
         let fits = |topic: &&CreatableTopic| {
@@ -188,7 +215,9 @@ async fn create(own: &Admin, mut topics: Vec<CreatableTopic>) -> Result<BTreeSet
             match outcome {
                 // Another broker was the coordinator a moment ago.
                 Err(error) if error.code() == Some(client::ErrorCode::TopicAlreadyExists) => {}
-                Err(error) => drop(problems.insert(format!("{name} cannot be created: {error}"))),
+                Err(error) => {
+                    drop(problems.insert(name.clone(), format!("{name} cannot be created: {error}")))
+                }
                 Ok(()) => {}
             }
         }

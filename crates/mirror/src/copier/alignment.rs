@@ -6,6 +6,7 @@ use client::TopicPartition;
 use mirror_rules::command::{Command, Written};
 use mirror_rules::copying::Cursor;
 use mirror_rules::{Alignment, SourceLog, align};
+use tokio::time::Instant;
 
 use super::fetcher::Fetcher;
 use super::track::Track;
@@ -86,6 +87,9 @@ impl Fetcher {
             track.has_diverged = true;
             return Err(self.copier.divergence(name));
         };
+        if position.end_offset <= source.offsets.start {
+            track.complete_at = Some(Instant::now());
+        }
         track.cursor = Some(Cursor { position, fetch_offset });
         Ok(())
     }

@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::Copier;
 use super::track::{FetcherId, Track};
+use crate::defects::REPAIR;
 use crate::error::refuse;
 use crate::requests::{self, Asked};
 use crate::{Error, Result, Source};
@@ -84,7 +85,7 @@ impl Fetcher {
 
     pub(super) fn select<T>(&self, value: impl Fn(&Track) -> Option<T>) -> Asked<T> {
         let tracks = self.copier.tracks.borrow();
-        let ready = tracks.iter().filter(|(_, track)| self.is_own(track) && track.has_epoch());
+        let ready = tracks.iter().filter(|(_, track)| self.is_own(track) && track.is_ready());
         ready.filter_map(|(name, track)| Some((name.clone(), (track.leader?.epoch, value(track)?)))).collect()
     }
 
@@ -198,7 +199,6 @@ impl Fetcher {
                 track.on_success();
                 let skipped = &append.skipped;
                 if !skipped.is_empty() {
-                    track.skipped_records += skipped.end - skipped.start;
                     let mirror = &self.copier.mirror.name;
                     tracing::warn!(
                         "mirror {mirror}: the source deleted the offsets {} to {} of {name} before they were copied",
@@ -234,8 +234,14 @@ fn advance(track: &mut Track, data: &PartitionData) -> Result<Option<Pending>> {
         ),
         Err(error) => refuse!("the source has sent a damaged batch: {error}"),
     };
+    if track.missed.revives_discarded(&fetched) {
+        refuse!(
+            "the source has reached the leader epochs of a drill whose records are still in tiered storage. {REPAIR}"
+        );
+    }
     track.source_epoch = track.source_epoch.max(append.expected.epoch);
-    if !track.has_epoch() {
+    track.note_missed(&append, data.high_watermark);
+    if !track.is_ready() {
         track.restart();
         return Ok(None);
     }

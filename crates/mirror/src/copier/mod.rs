@@ -49,6 +49,9 @@ impl Copier {
     }
 
     pub fn follow_plan(&self) {
+        if self.mirror.settings.is_restore() {
+            return;
+        }
         let plan = self.mirror.plan();
         let mut before = self.tracks.take();
         let mut tracks = self.tracks.borrow_mut();
@@ -76,6 +79,11 @@ impl Copier {
                     track.has_diverged = false;
                 }
                 track.is_divergence_stored = plan.state().has_diverged(topic.id, partition);
+                track.stored_missed = plan.state().missed(topic.id, partition);
+                track.missed = track.missed.merge(track.stored_missed);
+                if self.mirror.settings.topic_properties.matches("delete.retention.ms") {
+                    track.delete_retention = plan.delete_retention(&topic.name);
+                }
                 tracks.insert(name, track);
             }
         }
@@ -163,13 +171,15 @@ impl Copier {
         }
     }
 
-    /// Has leader epochs raised, and divergences stored. Returns false if there was nothing to ask for.
+    /// Has leader epochs raised, and divergences and missed offsets stored. Returns false if there was nothing to ask for.
     async fn ask_controller(&self) -> bool {
         let change = |(name, track): (&TopicPartition, &Track)| {
             let topic = track.topic.id;
             let partition = name.partition;
             let change = if track.has_diverged && !track.is_divergence_stored {
                 Change::diverged(topic, partition, true)
+            } else if track.missed != track.stored_missed {
+                Change::missed(topic, partition, track.missed)
             } else if !track.has_epoch() {
                 Change::epoch(topic, partition, track.source_epoch.saturating_add(EPOCH_MARGIN))
             } else {

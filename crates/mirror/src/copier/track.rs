@@ -10,7 +10,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::NodeId;
-use mirror_rules::copying::Cursor;
+use mirror_rules::copying::{Append, Cursor};
+use mirror_rules::state::Missed;
 use tokio::time::Instant;
 
 use crate::{Error, MirroredTopic, ReportLine};
@@ -45,7 +46,14 @@ pub struct Track {
     pub not_before: Instant,
     /// The log start offset that the copy is known to have reached.
     pub log_start_offset: i64,
-    pub skipped_records: i64,
+    /// Nothing is appended while these two differ.
+    pub missed: Missed,
+    pub stored_missed: Missed,
+    pub delete_retention: Duration,
+    /// When the copy was last empty or had all that the source had. The source has written all later tombstones since.
+    pub complete_at: Option<Instant>,
+    /// `missed` already counts the compaction below this offset.
+    noted_compaction_end: i64,
     /// The copy has records that the source has lost. It stays so until the operator decides.
     pub has_diverged: bool,
     pub is_divergence_stored: bool,
@@ -73,7 +81,11 @@ impl Track {
             generation,
             not_before: now,
             log_start_offset: 0,
-            skipped_records: 0,
+            missed: Missed::default(),
+            stored_missed: Missed::default(),
+            delete_retention: Duration::ZERO,
+            complete_at: None,
+            noted_compaction_end: 0,
             has_diverged: false,
             is_divergence_stored: false,
             failures: 0,
@@ -93,6 +105,24 @@ impl Track {
     /// Whether the partition may take the source's batches.
     pub fn has_epoch(&self) -> bool {
         self.leader_epoch >= self.source_epoch
+    }
+
+    /// Whether the controller has done all that must precede the next append.
+    pub fn is_ready(&self) -> bool {
+        self.has_epoch() && self.missed == self.stored_missed
+    }
+
+    /// Notes what the copy misses with this append.
+    pub fn note_missed(&mut self, append: &Append, source_end: i64) {
+        self.missed.add_skipped(&append.skipped);
+        let may_lack_tombstones = || self.complete_at.is_none_or(|at| at.elapsed() >= self.delete_retention);
+        if append.is_compacted
+            && append.expected.end_offset > self.noted_compaction_end
+            && may_lack_tombstones()
+        {
+            self.missed.add_compaction(source_end);
+            self.noted_compaction_end = source_end;
+        }
     }
 
     pub fn restart(&mut self) {
@@ -137,6 +167,7 @@ impl Track {
     fn check_goal(&mut self) {
         if let Some((_, at)) = self.goal.take_if(|(end, _)| self.committed >= Some(*end)) {
             self.current_at = at;
+            self.complete_at = Some(at);
         }
     }
 
@@ -146,7 +177,7 @@ impl Track {
             lag == Some(0) && self.error.is_none() && self.contact_at.elapsed() < CONTACT_AGE_MAX;
         line.partitions += usize::from(lag.is_some());
         line.lag_records += lag.unwrap_or(0);
-        line.skipped_records += self.skipped_records;
+        line.skipped_records += self.stored_missed.skipped;
         if !is_current {
             line.lag_ms = line.lag_ms.max(self.current_at.elapsed().as_millis() as i64);
         }

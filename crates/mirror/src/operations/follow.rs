@@ -6,18 +6,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::{Cluster, Connection, GroupFilter, TopicPartition, Uuid};
-use mirror_rules::Position;
 use mirror_rules::command::Command;
 use mirror_rules::state::{Change, Phase, State, TopicEntry};
+use mirror_rules::{ENDING_EPOCH_GAP, Position};
 
 use super::RETRY_TIME;
 use crate::contents;
+use crate::defects::{self, Policy, REPAIR};
 use crate::destination::read_state;
 use crate::error::refuse;
 use crate::requests::{self, Asked, Bound, all, at_leaders};
 use crate::{Destination, Error, MirroredTopic, Result, Source};
 
 const TRUNCATION_INTERVAL: Duration = Duration::from_millis(10);
+const TRUNCATION_TIMEOUT: Duration = Duration::from_secs(300);
+/// The epochs of a drill are more than this above the source's.
+const DRILL_EPOCH_GAP_MIN: i32 = ENDING_EPOCH_GAP / 2;
 
 pub struct Candidate {
     /// As it will be when it is paused.
@@ -35,6 +39,8 @@ pub struct Discard {
     pub tail: Range<i64>,
     /// The source's log begins after these, so they cannot be compared, and are deleted like all records before its start.
     pub head: Range<i64>,
+    /// In a tiered copy: the source's epoch, if the tail has later ones.
+    epoch_before_drill: Option<i32>,
 }
 
 pub async fn examine(
@@ -90,17 +96,25 @@ pub async fn discards(
     let copies = all(at_leaders(own, wanted, RETRY_TIME, requests::run_commands).await)?;
     if !candidate.is_related && copies.values().any(|copy| copy.position.end_offset > 0) {
         refuse!(
-            "{} has had records, and neither it nor the source's topic is known as a mirror of the other. If the source's \
-             is, its user needs DescribeConfigs on the cluster. Otherwise delete the topic, and the mirror creates it again",
+            "{} has had records, and nothing shows that it shares its history with the source's topic. After a switch-over, \
+             give the source's user DescribeConfigs on its cluster. If the topics are unrelated, delete this one",
             topic.name
         );
     }
+    let (state, _) = read_state(&own.any().await?).await?;
+    let found = defects::find(destination, source, State::new(&state), std::slice::from_ref(topic)).await?;
+    let mut obstacle =
+        found.iter().find(|(_, defect)| defect.is_lasting()).map(|(name, defect)| defect.explain(name));
     let list = async |cluster, bound| {
         all(requests::offsets_at_leaders(cluster, topic.partitions(), bound, RETRY_TIME).await)
     };
     let starts = list(own, Bound::Start).await?;
     let source_starts = list(source.cluster(), Bound::Start).await.map_err(Error::Source)?;
     let source_ends = list(source.cluster(), Bound::HighWatermark).await.map_err(Error::Source)?;
+    let may_be_tiered = match Policy::of(&destination.admin, &topic.name).await? {
+        Some(policy) => policy.is_tiered,
+        None => destination.has_tiered_storage().await?,
+    };
     let mut discards = Vec::new();
     for (name, copy) in copies {
         let position = copy.position;
@@ -112,15 +126,69 @@ pub async fn discards(
         let common_end = equal_end(own, source.cluster(), &name, in_both).await?;
         let head = starts[&name]..source_starts[&name].min(common_end);
         let tail = common_end..position.end_offset;
+        let mut epoch_before_drill = None;
+        if may_be_tiered && !tail.is_empty() {
+            let source_epoch = leader_epoch(source.cluster(), &name).await.map_err(Error::Source)?;
+            epoch_before_drill = (source_epoch <= position.epoch).then_some(source_epoch);
+            // With the offsets and epochs of new records, the discarded remote segments would be part of the log again.
+            let reused_end = match epoch_before_drill {
+                Some(epoch) => epoch_end(own, &name, epoch + DRILL_EPOCH_GAP_MIN).await?,
+                None => epoch_end(source.cluster(), &name, position.epoch).await.map_err(Error::Source)?,
+            };
+            if reused_end.end_offset > tail.start {
+                obstacle = Some(format!(
+                    "{name} is tiered, and its source uses leader epochs again, as after a restore. {REPAIR}"
+                ));
+            }
+        }
         if !head.is_empty() || !tail.is_empty() {
-            discards.push(Discard { name, position, tail, head });
+            discards.push(Discard { name, position, tail, head, epoch_before_drill });
         }
     }
-    Ok(discards)
+    if obstacle.is_none() && !discards.is_empty() {
+        lower_offsets(destination, &discards, true).await?;
+    }
+    let Some(mut text) = obstacle else { return Ok(discards) };
+    for Discard { name, tail, .. } in discards.iter().filter(|discard| !discard.tail.is_empty()) {
+        text += &format!(
+            ". First read the offsets {} to {} of {name}, which only this cluster has",
+            tail.start,
+            tail.end - 1
+        );
+    }
+    Err(Error::Refused(text))
 }
 
 /// Steps back through the epochs until both logs have the same one (KIP-279).
 async fn common_end(own: &Cluster, source: &Cluster, name: &TopicPartition, mut at: Position) -> Result<i64> {
+    loop {
+        let theirs = epoch_end(source, name, at.epoch).await.map_err(Error::Source)?;
+        if theirs.epoch < 0 {
+            refuse!(
+                "{name} has a later leader epoch than the source, so the two cannot be compared. Delete the topic"
+            );
+        }
+        let ours = epoch_end(own, name, theirs.epoch).await?;
+        let end_offset = at.end_offset.min(theirs.end_offset).min(ours.end_offset.max(0));
+        if ours.epoch >= theirs.epoch || ours.epoch < 0 {
+            return Ok(end_offset);
+        }
+        at = Position { end_offset, epoch: ours.epoch };
+    }
+}
+
+async fn leader_epoch(cluster: &Cluster, name: &TopicPartition) -> std::result::Result<i32, client::Error> {
+    let ask = async |_: &Connection, asked: &Asked<()>| {
+        asked.iter().map(|(name, (epoch, ()))| (name.clone(), Ok(*epoch))).collect()
+    };
+    all(at_leaders(cluster, [(name.clone(), ())].into(), RETRY_TIME, ask).await).map(|found| found[name])
+}
+
+async fn epoch_end(
+    cluster: &Cluster,
+    name: &TopicPartition,
+    epoch: i32,
+) -> std::result::Result<Position, client::Error> {
     // After a failover that was only a drill, the copy has epochs that the source has not reached.
     let ask = async |connection: &Connection, asked: &Asked<i32>| {
         let known = |(name, &(current, epoch)): (&TopicPartition, &(i32, i32))| {
@@ -128,24 +196,7 @@ async fn common_end(own: &Cluster, source: &Cluster, name: &TopicPartition, mut 
         };
         requests::epoch_ends(connection, &asked.iter().map(known).collect()).await
     };
-    let end_of = async |cluster, epoch| {
-        all(at_leaders(cluster, [(name.clone(), epoch)].into(), RETRY_TIME, &ask).await)
-            .map(|found| found[name])
-    };
-    loop {
-        let theirs = end_of(source, at.epoch).await.map_err(Error::Source)?;
-        if theirs.epoch < 0 {
-            refuse!(
-                "{name} has a later leader epoch than the source, so the two cannot be compared. Delete the topic"
-            );
-        }
-        let ours = end_of(own, theirs.epoch).await?;
-        let end_offset = at.end_offset.min(theirs.end_offset).min(ours.end_offset.max(0));
-        if ours.epoch >= theirs.epoch || ours.epoch < 0 {
-            return Ok(end_offset);
-        }
-        at = Position { end_offset, epoch: ours.epoch };
-    }
+    all(at_leaders(cluster, [(name.clone(), epoch)].into(), RETRY_TIME, ask).await).map(|found| found[name])
 }
 
 /// Where the records begin to differ in a range of equal epochs. An offset that compaction has emptied counts as
@@ -181,14 +232,20 @@ async fn equal_end(
     Ok(unknown.end)
 }
 
-/// A group that has read a tail would skip the records that take its place.
-async fn lower_offsets(destination: &Destination, discards: &[Discard]) -> Result<()> {
+/// A group that has read a tail would skip the records that take its place. A dry run only reads the offsets.
+async fn lower_offsets(destination: &Destination, discards: &[Discard], is_dry_run: bool) -> Result<()> {
     let own = &destination.admin;
     for group in own.list_groups(&GroupFilter::default()).await? {
         if group.group_type.eq_ignore_ascii_case("share") {
             continue;
         }
-        let mut offsets = own.group_offsets(&group.group_id).await?;
+        let failure = |error| {
+            Error::Refused(format!(
+                "the group {} may have to be set back, which needs Read on it and no members ({error})",
+                group.group_id
+            ))
+        };
+        let mut offsets = own.group_offsets(&group.group_id).await.map_err(failure)?;
         offsets.retain(|name, committed| {
             let cut = discards
                 .iter()
@@ -199,21 +256,48 @@ async fn lower_offsets(destination: &Destination, discards: &[Discard]) -> Resul
             committed.leader_epoch = None;
             is_beyond
         });
-        if !offsets.is_empty() {
-            own.alter_group_offsets(&group.group_id, &offsets).await?;
+        if !offsets.is_empty() && !is_dry_run {
+            own.alter_group_offsets(&group.group_id, &offsets).await.map_err(failure)?;
         }
     }
     Ok(())
 }
 
+/// Stores what the discarded records leave behind: the cleaner may have removed earlier ones because of them, and their
+/// remote segments stay until they expire.
+async fn note_discards(destination: &Destination, topic: &MirroredTopic, discards: &[Discard]) -> Result<()> {
+    let may_be_compacted =
+        Policy::of(&destination.admin, &topic.name).await?.is_none_or(|policy| policy.is_compacted);
+    let (state, _) = read_state(&destination.admin.cluster.any().await?).await?;
+    let mut changes = Vec::new();
+    for discard in discards.iter().filter(|discard| !discard.tail.is_empty()) {
+        let before = State::new(&state).missed(topic.id, discard.name.partition);
+        let mut missed = before;
+        if may_be_compacted {
+            missed.add_compaction(discard.tail.start);
+        }
+        if let Some(epoch) = discard.epoch_before_drill {
+            missed.discarded_end = discard.tail.end;
+            missed.discarded_epoch_min = (epoch + DRILL_EPOCH_GAP_MIN).into();
+            missed.discarded_epoch_max = discard.position.epoch.into();
+        }
+        if missed != before {
+            changes.push(Change::missed(topic.id, discard.name.partition, missed));
+        }
+    }
+    destination.change(changes).await
+}
+
 /// Removes the tails, after which the topic may be copied again. It must be paused.
 pub async fn discard(destination: &Destination, topic: &MirroredTopic, discards: &[Discard]) -> Result<()> {
     if !discards.is_empty() {
-        lower_offsets(destination, discards).await?;
+        lower_offsets(destination, discards, false).await?;
+        note_discards(destination, topic, discards).await?;
     }
     for Discard { name, position, tail, .. } in discards.iter().filter(|discard| !discard.tail.is_empty()) {
         let command = Bytes::from(Command::Truncate { at: *position, offset: tail.start }.encode(&[]));
         // The leader first copies the records aside, a part with each call.
+        let deadline = tokio::time::Instant::now() + TRUNCATION_TIMEOUT;
         loop {
             let wanted = [(name.clone(), command.clone())].into();
             let now = all(at_leaders(
@@ -228,6 +312,11 @@ pub async fn discard(destination: &Destination, topic: &MirroredTopic, discards:
             }
             if now.position != *position {
                 refuse!("{name} has got a leader with other records. Repeat the command");
+            }
+            if tokio::time::Instant::now() > deadline {
+                refuse!(
+                    "the leader of {name} has not removed the records in time. Check its disk and object store"
+                );
             }
             tokio::time::sleep(TRUNCATION_INTERVAL).await;
         }

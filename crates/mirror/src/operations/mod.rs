@@ -8,9 +8,11 @@ mod verify;
 
 use std::time::Duration;
 
+pub use crate::coordinator::acls::adopt as adopt_acls;
 pub use ends::{PartitionEnd, partition_ends};
 pub use follow::{Candidate, Discard, discard, discards, examine};
 pub use preflight::{Preflight, preflight};
+pub(crate) use verify::compare_partitions;
 pub use verify::{Comparison, compare};
 
 /// How long a tool waits for a partition that has no leader.

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{ErrorCode, TopicPartition};
+use protocol::ApiKey;
 use protocol::messages::DescribeUserScramCredentialsRequest;
 use text::plural;
 
 use super::RETRY_TIME;
 use super::reader::Reader;
+use crate::coordinator::configs::select;
 use crate::coordinator::{acls, groups, topics};
 use crate::requests::{self, Bound};
 use crate::{Destination, Error, Result, Settings, Source};
@@ -43,6 +45,9 @@ pub async fn preflight(
     let existing: BTreeSet<&str> = own.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
     let wanted = found.by_name.keys().map(String::as_str).filter(|topic| settings.wants_topic(topic));
     let mut tiered = Vec::new();
+    let mut with_old_format = Vec::new();
+    let mut less_durable = Vec::new();
+    let [replicas_min, in_sync_min] = default_durability(destination).await;
     for (topic, configs) in source.admin.topic_configs(wanted).await.map_err(Error::Source)? {
         if topic == SCHEMAS && existing.contains(SCHEMAS) && is_unused(destination).await {
             report.adopts_schemas = true;
@@ -51,7 +56,7 @@ pub async fn preflight(
             continue;
         }
         let configs = match configs {
-            Ok(configs) => topics::select(&configs, settings),
+            Ok(configs) => select(&configs, settings),
             Err(error) => {
                 report.warnings.push(format!(
                     "{topic} is not mirrored until the source's user has DescribeConfigs on it: {error}"
@@ -65,15 +70,45 @@ pub async fn preflight(
                 configs.unknown.join(", ")
             ));
         }
+        if configs.has_old_format {
+            with_old_format.push(topic.clone());
+        }
+        let replicas = found
+            .by_name
+            .get(&topic)
+            .map(|original| topics::replication_factor(original, settings, own.brokers.len()));
+        let in_sync = configs.values.get("min.insync.replicas").and_then(|text| text.parse::<i16>().ok());
+        if replicas.is_some_and(|count| count < replicas_min)
+            || in_sync.is_some_and(|count| count < in_sync_min)
+        {
+            less_durable.push(topic.clone());
+        }
         if configs.is_tiered {
             tiered.push(topic.clone());
         }
         report.partition_count += found.by_name.get(&topic).map_or(0, |topic| topic.partitions.len());
         report.topics.push(topic);
     }
-    if !tiered.is_empty() {
+    if !with_old_format.is_empty() {
         report.warnings.push(format!(
-            "mirrored topics are not tiered, so the disks must hold all records of {}",
+            "the source writes {} in a format from before Kafka 0.11, which cannot be copied. Raise its \
+             message.format.version and let the old records expire, or use MirrorMaker 2",
+            some_of(&with_old_format)
+        ));
+    }
+    if !less_durable.is_empty() {
+        report.warnings.push(format!(
+            "the copies of {} get fewer replicas or a lower min.insync.replicas than this cluster's defaults. To avoid that, \
+             set the mirror's replication.factor, and add min.insync.replicas to topic.properties.exclude", some_of(&less_durable)));
+    }
+    if source.cluster().any().await.map_err(Error::Source)?.version(ApiKey::OffsetForLeaderEpoch).is_err() {
+        let text = "the source lacks version 2 of OffsetForLeaderEpoch, which came with Kafka 2.1. The mirror stops at its first \
+                    reconnect, and cannot be promoted. Upgrade the source, or use MirrorMaker 2";
+        report.warnings.push(text.to_owned());
+    }
+    if !tiered.is_empty() && !destination.has_tiered_storage().await.unwrap_or(false) {
+        report.warnings.push(format!(
+            "this cluster has no tiered storage, so its disks must hold all records of {}",
             some_of(&tiered)
         ));
     }
@@ -91,6 +126,13 @@ pub async fn preflight(
     report.check_acls(destination, source, settings).await?;
     report.check_users(destination, source).await;
     Ok(report)
+}
+
+/// This cluster's `default.replication.factor` and `min.insync.replicas`, or 1 where it does not tell.
+async fn default_durability(destination: &Destination) -> [i16; 2] {
+    let configs = destination.broker_configs().await.unwrap_or_default();
+    let number = |name: &str| configs.get(name)?.parse().ok();
+    ["default.replication.factor", "min.insync.replicas"].map(|name| number(name).unwrap_or(1))
 }
 
 async fn is_unused(destination: &Destination) -> bool {

@@ -2,16 +2,21 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::ops::Range;
 
 use client::{Cluster, TopicPartition};
-use mirror_rules::state::Phase;
+use mirror_rules::compaction::KeyComparison;
+use mirror_rules::state::{Phase, State};
 use records::Batch;
+use records::control::ControlType;
 
 use super::RETRY_TIME;
 use super::reader::Reader;
 use crate::contents::DECOMPRESSED_BYTES_MAX;
 use crate::coordinator::endings::copied_ends;
+use crate::defects::{self, Defect, Policy};
+use crate::destination::read_state;
 use crate::requests::{self, Bound, all};
 use crate::{Destination, Error, MirroredTopic, Result, Source};
 
@@ -26,6 +31,7 @@ pub struct Comparison {
     /// Batches of which one side's cleaner has removed more than the other's.
     pub compacted_batches: u64,
     pub difference: Option<String>,
+    pub(crate) wrong_keys: i64,
 }
 
 /// `progress` gets the bytes that have been compared since its last call.
@@ -35,13 +41,33 @@ pub async fn compare(
     topic: &MirroredTopic,
     mut progress: impl FnMut(u64),
 ) -> Result<Vec<Comparison>> {
+    let mut comparisons =
+        compare_partitions(destination, source, topic, topic.partitions().collect(), &mut progress).await?;
+    // After an ending, the topic's records are its own to delete.
+    if topic.entry.phase < Phase::Stopping {
+        let (state, _) = read_state(&destination.admin.cluster.any().await?).await?;
+        let found =
+            defects::find(destination, source, State::new(&state), std::slice::from_ref(topic)).await?;
+        for comparison in &mut comparisons {
+            if let Some(defect) = found.get(&comparison.name).filter(|defect| defect.is_lasting()) {
+                comparison.difference.get_or_insert(defect.explain(&comparison.name));
+            }
+        }
+    }
+    Ok(comparisons)
+}
+
+pub(crate) async fn compare_partitions(
+    destination: &Destination,
+    source: &Source,
+    topic: &MirroredTopic,
+    names: Vec<TopicPartition>,
+    progress: &mut dyn FnMut(u64),
+) -> Result<Vec<Comparison>> {
     let own = &destination.admin.cluster;
     source.topics(Some(&[&topic.name])).await?.original(topic)?;
-    let configs = destination.admin.topic_configs([&*topic.name]).await?.into_values().flatten().flatten();
-    let is_compacted = configs.into_iter().any(|config| {
-        config.name == "cleanup.policy"
-            && config.value.as_deref().is_some_and(|policy| policy.contains("compact"))
-    });
+    let policies = Policy::of_copies(&destination.admin, source, [&*topic.name].into()).await?;
+    let is_compacted = policies.iter().any(|(_, policy)| policy.is_compacted);
     let ends = match topic.entry.phase {
         Phase::Stopping | Phase::Stopped => copied_ends(own, std::slice::from_ref(topic), RETRY_TIME).await?,
         _ => list(own, topic, Bound::HighWatermark).await?,
@@ -51,7 +77,7 @@ pub async fn compare(
     let starts = list(own, topic, Bound::Start).await?;
     let source_starts = list(source.cluster(), topic, Bound::Start).await.map_err(Error::Source)?;
     let mut comparisons = Vec::new();
-    for name in topic.partitions() {
+    for name in names {
         let end = ends[&name].min(source_ends[&name]);
         let extra = ends[&name] - end;
         let mut comparison = Comparison {
@@ -61,9 +87,16 @@ pub async fn compare(
             equal_bytes: 0,
             compacted_batches: 0,
             difference: None,
+            wrong_keys: 0,
             name,
         };
-        compare_batches(own, source.cluster(), &mut comparison, is_compacted, &mut progress).await?;
+        let mut keys = KeyComparison::default();
+        compare_batches(own, source.cluster(), &mut comparison, is_compacted.then_some(&mut keys), progress)
+            .await?;
+        // After an ending, each cluster changes keys by itself.
+        if comparison.difference.is_none() && topic.entry.phase < Phase::Stopping {
+            finish_keys(source, &mut comparison, keys).await?;
+        }
         if extra > 0 {
             comparison.difference.get_or_insert(format!("the source lacks the offsets from {end} on"));
         }
@@ -84,8 +117,8 @@ async fn compare_batches(
     own: &Cluster,
     source: &Cluster,
     comparison: &mut Comparison,
-    is_compacted: bool,
-    progress: &mut impl FnMut(u64),
+    mut keys: Option<&mut KeyComparison>,
+    progress: &mut dyn FnMut(u64),
 ) -> Result<()> {
     let name = comparison.name.clone();
     let mut copies = Reader::new(own, &name, comparison.offsets.clone());
@@ -99,10 +132,17 @@ async fn compare_batches(
             [left, right].map(|batch| batch.map_or(i64::MAX, |batch| batch.base_offset().0));
         let order = left_base.cmp(&right_base);
         let size = copy.as_ref().map_or(0, |bytes| bytes.len() as u64);
-        if copy == original {
+        let is_equal = copy == original;
+        let is_explained = match (&mut keys, order) {
+            (None, _) => is_equal,
+            (Some(keys), _) if is_equal => add_records(keys, &[left], false).is_some(),
+            (Some(keys), Ordering::Less) => add_records(keys, &[left], true).is_some(),
+            (Some(keys), Ordering::Greater) => add_records(keys, &[right], true).is_some(),
+            (Some(keys), Ordering::Equal) => add_records(keys, &[left, right], true).is_some(),
+        };
+        if is_equal {
             comparison.equal_bytes += size;
-        } else if is_compacted && (order != Ordering::Equal || left.zip(right).is_some_and(have_same_records))
-        {
+        } else if is_explained {
             comparison.compacted_batches += 1;
         } else {
             let offset = left_base.min(right_base);
@@ -124,17 +164,58 @@ async fn compare_batches(
     Ok(())
 }
 
-/// Whether the records that both batches still have are equal.
-fn have_same_records((left, right): (Batch<'_>, Batch<'_>)) -> bool {
-    let (Ok(left_data), Ok(right_data)) =
-        (left.data(DECOMPRESSED_BYTES_MAX), right.data(DECOMPRESSED_BYTES_MAX))
-    else {
-        return false;
-    };
+/// The source's records after the copy's end may be the reason why it has removed earlier ones.
+async fn finish_keys(source: &Source, comparison: &mut Comparison, mut keys: KeyComparison) -> Result<()> {
+    if keys.wrong_keys() == 0 {
+        return Ok(());
+    }
+    let name = &comparison.name;
+    let ends = defects::list(&source.admin, vec![name.clone()], Bound::HighWatermark)
+        .await
+        .map_err(Error::Source)?;
+    let mut later = Reader::new(source.cluster(), name, comparison.offsets.end..ends[name]);
+    while keys.wrong_keys() > 0
+        && let Some(bytes) = later.next().await.map_err(Error::Source)?
+    {
+        add_records(&mut keys, &[Batch::exact(&bytes).ok()], false);
+    }
+    comparison.wrong_keys = keys.wrong_keys() as i64;
+    if comparison.wrong_keys > 0 {
+        comparison.difference = Some(Defect::WrongKeys(comparison.wrong_keys).explain(name));
+    }
+    Ok(())
+}
+
+/// Takes what one side or both have left of a batch. `None` if it cannot be read, or if a record differs between them.
+fn add_records(keys: &mut KeyComparison, sides: &[Option<Batch<'_>>], has_extras: bool) -> Option<()> {
+    let batches: Vec<Batch<'_>> = sides.iter().copied().collect::<Option<_>>()?;
+    let first = batches.first()?;
+    if !has_extras && !first.is_control() && keys.wrong_keys() == 0 {
+        return Some(());
+    }
+    let data: Vec<_> =
+        batches.iter().map(|batch| batch.data(DECOMPRESSED_BYTES_MAX).ok()).collect::<Option<_>>()?;
     let mut seen = BTreeMap::new();
-    left.records(&left_data).chain(right.records(&right_data)).all(|record| {
-        let Ok(record) = record else { return false };
-        let content = (record.timestamp, record.key, record.value, Vec::from_iter(record.headers.iter()));
-        *seen.entry(record.offset).or_insert_with(|| content.clone()) == content
-    })
+    for record in batches.iter().zip(&data).flat_map(|(batch, data)| batch.records(data)) {
+        let record = record.ok()?;
+        let content = (record.key, record.value, record.timestamp, Vec::from_iter(record.headers.iter()));
+        let (known, count) = seen.entry(record.offset.0).or_insert_with(|| (content.clone(), 0));
+        *count += 1;
+        if *known != content {
+            return None;
+        }
+    }
+    let producer = first.producer_id().0;
+    for (offset, ((key, value, ..), count)) in seen {
+        // The cleaner removes records without a key.
+        let Some(key) = key else { continue };
+        if first.is_control() {
+            keys.on_marker(producer, matches!(ControlType::from_key(key), Ok(ControlType::Commit)));
+            continue;
+        }
+        let key_hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(key);
+        let is_extra = has_extras && count == 1 && value.is_some();
+        keys.on_record(key_hash, offset, first.is_transactional().then_some(producer), is_extra);
+    }
+    Some(())
 }

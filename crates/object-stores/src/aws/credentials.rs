@@ -23,7 +23,8 @@ pub enum Source {
     Chain,
     Environment,
     WebIdentity,
-    Profile,
+    /// Without a name, the process's profile.
+    Profile(Option<String>),
     Container,
     Instance,
     Role(Box<Role>),
@@ -40,7 +41,7 @@ impl Source {
             "WebIdentityTokenCredentialsProvider" | "WebIdentityTokenFileCredentialsProvider" => {
                 Source::WebIdentity
             }
-            "ProfileCredentialsProvider" => Source::Profile,
+            "ProfileCredentialsProvider" => Source::Profile(None),
             "ContainerCredentialsProvider" => Source::Container,
             "InstanceProfileCredentialsProvider" => Source::Instance,
             "EC2ContainerCredentialsProviderWrapper" if container_url().is_some() => Source::Container,
@@ -71,7 +72,7 @@ impl Source {
                 let all = [
                     Source::Environment,
                     Source::WebIdentity,
-                    Source::Profile,
+                    Source::Profile(None),
                     Source::Container,
                     Source::Instance,
                 ];
@@ -88,8 +89,8 @@ impl Source {
                     None => Ok(None),
                 }
             }
-            Source::Profile => {
-                let Some(source) = profile::load()? else { return Ok(None) };
+            Source::Profile(name) => {
+                let Some(source) = profile::load(name.clone())? else { return Ok(None) };
                 // Other programs renew the keys in the file.
                 let ends = Timestamp::now() + RENEW_BEFORE * 2;
                 source.fetch(context).map(|lease| Some(Lease { ends: lease.ends.min(ends), ..lease }))

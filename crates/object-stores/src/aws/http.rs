@@ -95,7 +95,7 @@ pub struct Http {
     client: Client,
     /// Where the trusted certificates come from, for messages.
     trust: &'static str,
-    /// About TLS settings that have no effect.
+    /// About settings that have no effect.
     pub warnings: Vec<String>,
 }
 
@@ -120,9 +120,13 @@ impl Http {
         if let Some(own) = request.headers_mut() {
             *own = headers;
         }
-        let body = matches!(method, "PUT" | "POST").then_some(body);
+        let sent = match method {
+            "PUT" if !body.is_empty() => self.client.upload(request, body, time),
+            "PUT" | "POST" => self.client.send(request, Some(body), time),
+            _ => self.client.send(request, None, time),
+        };
         let failed = |error| explain(url, self.trust, error);
-        let (head, body) = self.client.send(request, body, time).map_err(failed)?.into_parts();
+        let (head, body) = sent.map_err(failed)?.into_parts();
         let body = body.read(ANSWER_BYTES_MAX).map_err(failed)?;
         Ok(Answer {
             status: head.status.as_u16(),

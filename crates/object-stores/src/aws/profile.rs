@@ -10,8 +10,8 @@ use crate::{Error, Result};
 #[derive(Default)]
 pub struct Profiles(BTreeMap<String, BTreeMap<String, String>>);
 
-/// The source of the process's profile, if it has one.
-pub fn load() -> Result<Option<Source>> {
+/// The source of the chosen profile, or else of the process's, if it has one.
+pub fn load(chosen: Option<String>) -> Result<Option<Source>> {
     let mut profiles = Profiles::default();
     for (name, file) in [("AWS_CONFIG_FILE", "config"), ("AWS_SHARED_CREDENTIALS_FILE", "credentials")] {
         let Some(path) = variable(name).or_else(|| Some(format!("{}/.aws/{file}", variable("HOME")?))) else {
@@ -23,7 +23,7 @@ pub fn load() -> Result<Option<Source>> {
             Err(error) => return Err(Error::Refused(format!("Cannot read {path}: {error}"))),
         }
     }
-    match variable("AWS_PROFILE") {
+    match chosen.or_else(|| variable("AWS_PROFILE")) {
         Some(name) => profiles.required(&name, 0).map(Some),
         None => profiles.source("default", 0),
     }

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use http_client::http::{HeaderMap, HeaderValue};
 use object_store::aws::AmazonS3Builder;
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
-use object_store::{BackoffConfig, RetryConfig};
+use object_store::{BackoffConfig, ClientOptions, RetryConfig};
 
 use super::Client;
 use super::transport::Transport;
@@ -25,7 +26,41 @@ const RETRIES: RetryConfig = RetryConfig {
     retry_timeout: Duration::from_secs(180),
 };
 
-pub fn client(location: &Location, bucket: &Bucket) -> Result<Arc<dyn Client>> {
+/// The library signs only headers that are set for a whole client. These share their connections and credentials.
+pub struct Clients {
+    pub usual: Arc<dyn Client>,
+    /// Without the encryption headers, which the library would add although AbortMultipartUpload does not define them.
+    pub aborting: Arc<dyn Client>,
+    /// With a vendor's header that forbids overwriting.
+    pub creating: Option<Arc<dyn Client>>,
+}
+
+impl Clients {
+    fn new(client: impl Client) -> Clients {
+        let client = Arc::new(client);
+        Clients { usual: client.clone(), aborting: client, creating: None }
+    }
+
+    fn of_s3(mut builder: AmazonS3Builder, s3: &S3) -> object_store::Result<Clients> {
+        let mut clients = Clients::new(builder.clone().build()?);
+        if let Some(key_id) = &s3.sse_kms_key_id {
+            builder = builder.with_config("aws_sse_kms_key_id".parse()?, key_id);
+        }
+        if let Some(algorithm) = &s3.sse_algorithm {
+            builder = builder.with_config("aws_server_side_encryption".parse()?, algorithm);
+            clients.usual = Arc::new(builder.clone().build()?);
+        }
+        if let Some(name) = s3.forbid_overwrite_header {
+            let mut headers = HeaderMap::new();
+            headers.insert(name, HeaderValue::from_static("true"));
+            let options = ClientOptions::new().with_default_headers(headers);
+            clients.creating = Some(Arc::new(builder.with_client_options(options).build()?));
+        }
+        Ok(clients)
+    }
+}
+
+pub fn clients(location: &Location, bucket: &Bucket) -> Result<Clients> {
     let transport = Transport::new(location, bucket)?;
     let endpoint = bucket.endpoint.as_ref().map(|url| url.as_str().trim_end_matches('/'));
     // The library's message can quote the credential that it cannot parse.
@@ -40,7 +75,7 @@ pub fn client(location: &Location, bucket: &Bucket) -> Result<Arc<dyn Client>> {
         Provider::S3(s3) => {
             let builder =
                 s3_builder(location, bucket, s3, endpoint).with_retry(RETRIES).with_http_connector(transport);
-            Ok(Arc::new(builder.build().map_err(|_| invalid("access.key.id", "secret.access.key"))?))
+            Clients::of_s3(builder, s3).map_err(|_| invalid("access.key.id", "secret.access.key"))
         }
         Provider::Google { credentials_file, credentials_json } => {
             let mut builder = match (credentials_file, credentials_json) {
@@ -54,7 +89,7 @@ pub fn client(location: &Location, bucket: &Bucket) -> Result<Arc<dyn Client>> {
             // Batches belong to another API, which private endpoints and emulators may lack.
             let builder = builder.with_disable_bulk_delete(true).with_bucket_name(&bucket.name);
             let built = builder.with_retry(RETRIES).with_http_connector(transport).build();
-            Ok(Arc::new(built.map_err(|_| invalid("gcs.credentials.file", "gcs.credentials.json"))?))
+            Ok(Clients::new(built.map_err(|_| invalid("gcs.credentials.file", "gcs.credentials.json"))?))
         }
         Provider::Azure { account, key, sas_token } => {
             let mut builder = match (key, sas_token) {
@@ -67,7 +102,7 @@ pub fn client(location: &Location, bucket: &Bucket) -> Result<Arc<dyn Client>> {
             }
             let builder = builder.with_account(account).with_container_name(&bucket.name);
             let built = builder.with_retry(RETRIES).with_http_connector(transport).build();
-            Ok(Arc::new(built.map_err(|_| invalid("azure.account.key", "azure.sas.token"))?))
+            Ok(Clients::new(built.map_err(|_| invalid("azure.account.key", "azure.sas.token"))?))
         }
     }
 }

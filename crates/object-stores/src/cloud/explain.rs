@@ -45,7 +45,10 @@ impl Cloud {
             }
             (AlreadyExists { .. } | Precondition { .. }, _)
                 if matches!(status, Some(304 | 412))
-                    || matches!(&*code, "BlobAlreadyExists" | "ConditionalRequestConflict") =>
+                    || matches!(
+                        &*code,
+                        "BlobAlreadyExists" | "FileAlreadyExists" | "ConditionalRequestConflict"
+                    ) =>
             {
                 Error::Conflict
             }
@@ -130,8 +133,17 @@ impl Cloud {
             ("SlowDown" | "ServerBusy", _) | (_, 429) => {
                 return ("The store limits the rate of requests.".to_owned(), false);
             }
-            (_, 501) => {
-                format!("The store lacks a feature. If that is the checksum, set {}=none.", name("checksum"))
+            ("NotImplemented", _) | (_, 501) => format!(
+                "The store lacks a feature. If that is the checksum, set {}=none. Otherwise check {} and {}.",
+                name("checksum"),
+                name("conditional.writes"),
+                name("sse.algorithm")
+            ),
+            ("SecondLevelDomainForbidden" | "PathStyleDomainForbidden", _) => {
+                format!("Set {}=false.", name("path.style.access"))
+            }
+            (code, _) if code.starts_with("KMS.") && status < 500 && !code.contains("Throttling") => {
+                format!("Check {} and the key's state.", name("sse.kms.key.id"))
             }
             ("RequestTimeout" | "ExpiredToken" | "NoSuchUpload" | "BadDigest" | "InvalidRange", _)
             | (_, 408 | 409 | 416 | 500..) => {
@@ -150,16 +162,25 @@ impl Cloud {
             },
             ("InvalidAccessKeyId" | "SignatureDoesNotMatch" | "InvalidToken" | "AuthenticationFailed", _)
             | (_, 401) => self.check_login(),
-            (_, 403) => format!(
-                "Allow these credentials to read, write, delete and list objects. {}",
-                self.check_login()
-            ),
+            (_, 403) => self.check_permissions(),
             _ if body.to_lowercase().contains("checksum") => {
                 format!("Set {} to sha256 or none.", name("checksum"))
             }
             _ => format!("Check {} and {}.", name("url"), name("endpoint")),
         };
         (refusal, true)
+    }
+
+    fn check_permissions(&self) -> String {
+        let text = format!(
+            "Allow these credentials to read, write, delete and list objects. {}",
+            self.check_login()
+        );
+        let Provider::S3(_) = self.bucket.provider else { return text };
+        format!(
+            "{text} If the bucket's policy demands encryption, check {}.",
+            self.location.name("sse.algorithm")
+        )
     }
 
     fn check_login(&self) -> String {

@@ -16,6 +16,7 @@ use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{GetOptions, ObjectStore, ObjectStoreExt, PutMode, UpdateVersion};
 
+use crate::error::refuse;
 use crate::location::{Bucket, Provider};
 use crate::store::Tag;
 use crate::{Error, Location, Object, Result};
@@ -28,7 +29,7 @@ trait Client: ObjectStore + MultipartStore {}
 impl<T: ObjectStore + MultipartStore> Client for T {}
 
 pub struct Cloud {
-    client: Arc<dyn Client>,
+    clients: build::Clients,
     location: Location,
     bucket: Bucket,
     buffers: upload::Buffers,
@@ -36,9 +37,8 @@ pub struct Cloud {
 
 impl Cloud {
     pub fn open(location: &Location, bucket: &Bucket) -> Result<Cloud> {
-        let client = build::client(location, bucket)?;
         Ok(Cloud {
-            client,
+            clients: build::clients(location, bucket)?,
             location: location.clone(),
             bucket: bucket.clone(),
             buffers: upload::Buffers::new(),
@@ -46,12 +46,17 @@ impl Cloud {
     }
 
     pub async fn put_if(&self, path: &Path, bytes: Bytes, expected: Option<&Tag>) -> Result<Tag> {
-        let mode = match expected {
-            None => PutMode::Create,
-            Some(Tag::Cloud(version)) => PutMode::Update(version.clone()),
-            Some(Tag::Content(_)) => return Err(Error::Conflict),
+        let (client, mode) = match (expected, &self.clients.creating) {
+            (None, None) => (&self.clients.usual, PutMode::Create),
+            // The client's header is the condition. OSS refuses a request that also has `If-None-Match`.
+            (None, Some(creating)) => (creating, PutMode::Overwrite),
+            (Some(Tag::Cloud(version)), None) => (&self.clients.usual, PutMode::Update(version.clone())),
+            (Some(Tag::Cloud(_)), Some(_)) => {
+                refuse!("{} cannot replace an object on a condition", self.location)
+            }
+            (Some(Tag::Content(_)), _) => return Err(Error::Conflict),
         };
-        match self.client.put_opts(path, bytes.into(), mode.into()).await {
+        match client.put_opts(path, bytes.into(), mode.into()).await {
             Ok(result) => Ok(Tag::Cloud(result.into())),
             Err(error) => match self.explain("write", path, &error) {
                 Error::NotFound => Err(Error::Conflict),
@@ -63,7 +68,7 @@ impl Cloud {
     pub async fn get(&self, path: &Path, range: Option<Range<u64>>) -> Result<(Bytes, Tag)> {
         let failed = |error| self.explain("read", path, &error);
         let options = GetOptions { range: range.map(Into::into), ..GetOptions::default() };
-        let result = self.client.get_opts(path, options).await.map_err(failed)?;
+        let result = self.clients.usual.get_opts(path, options).await.map_err(failed)?;
         let version =
             UpdateVersion { e_tag: result.meta.e_tag.clone(), version: result.meta.version.clone() };
         Ok((result.bytes().await.map_err(failed)?, Tag::Cloud(version)))
@@ -71,11 +76,11 @@ impl Cloud {
 
     pub async fn copy(&self, from: &Path, to: &Path) -> Result<()> {
         let failed = |error| self.explain("copy", from, &error);
-        self.client.copy(from, to).await.map_err(failed)?;
+        self.clients.usual.copy(from, to).await.map_err(failed)?;
         // Azure may respond before it has copied. Until then the target is empty.
         if matches!(self.bucket.provider, Provider::Azure { .. }) {
-            let size = self.client.head(from).await.map_err(failed)?.size;
-            while self.client.head(to).await.map_err(failed)?.size != size {
+            let size = self.clients.usual.head(from).await.map_err(failed)?.size;
+            while self.clients.usual.head(to).await.map_err(failed)?.size != size {
                 tokio::time::sleep(COPY_POLL_INTERVAL).await;
             }
         }
@@ -83,7 +88,7 @@ impl Cloud {
     }
 
     pub async fn delete(&self, paths: Vec<Path>) -> Result<()> {
-        let mut outcomes = self.client.delete_stream(stream::iter(paths).map(Ok).boxed());
+        let mut outcomes = self.clients.usual.delete_stream(stream::iter(paths).map(Ok).boxed());
         while let Some(outcome) = outcomes.next().await {
             match outcome.map_err(|error| self.explain("delete", "objects", &error)) {
                 Ok(_) | Err(Error::NotFound) => {}
@@ -99,8 +104,8 @@ impl Cloud {
         after: Option<Path>,
     ) -> BoxStream<'static, Result<Object>> {
         let entries = match after {
-            Some(after) => self.client.list_with_offset(parent, &after),
-            None => self.client.list(parent),
+            Some(after) => self.clients.usual.list_with_offset(parent, &after),
+            None => self.clients.usual.list(parent),
         };
         let objects = entries.map(move |entry| {
             let entry = entry.map_err(|error| self.explain("list", "objects", &error))?;

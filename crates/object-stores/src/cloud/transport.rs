@@ -120,6 +120,10 @@ impl Transport {
             // Stores demand it also for an empty body.
             headers.entry(CONTENT_LENGTH).or_insert(size.into());
         }
+        // Each new connection to a hung server takes some bytes, so such a retry must not extend the call.
+        if last_failure().is_none_or(|failure| failure.response.is_ok()) {
+            request.extensions_mut().insert(crate::timeout::progress());
+        }
         let host = authority.host().trim_matches(['[', ']']);
         pool.send(host, authority.port_u16().unwrap_or(default_port), request).await
     }
@@ -132,7 +136,14 @@ impl HttpService for Transport {
         let url = head.uri.clone();
         // Our bodies have one piece, so this copies nothing.
         let body = body.collect().await?.to_bytes();
-        let outcome = self.send(&url, Request::from_parts(head, body)).await;
+        let mut outcome = self.send(&url, Request::from_parts(head, body)).await;
+        // Some servers list only the failures of DeleteObjects. The library ignores the successes, but demands an entry.
+        if let Ok(response) = &mut outcome
+            && url.query() == Some("delete")
+            && is_empty_delete_result(response.body())
+        {
+            *response.body_mut() = "<DeleteResult><Deleted><Key>-</Key></Deleted></DeleteResult>".into();
+        }
         let response = match &outcome {
             Ok(response) if response.status().is_success() => None,
             Ok(response) => Some(Ok(response.clone())),
@@ -146,6 +157,13 @@ impl HttpService for Transport {
             .map(|response| response.map(Into::into))
             .map_err(|error| HttpError::new(HttpErrorKind::Request, error))
     }
+}
+
+/// False for a result that is cut off, which may have lost its failures.
+fn is_empty_delete_result(body: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(body);
+    let element = text.split_once("<DeleteResult").and_then(|(_, rest)| rest.split_once('>'));
+    element.is_some_and(|(attributes, rest)| attributes.ends_with('/') || rest.trim() == "</DeleteResult>")
 }
 
 impl HttpConnector for Transport {

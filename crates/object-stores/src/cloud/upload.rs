@@ -1,5 +1,7 @@
 //! Uploads. Large content goes in parts, through buffers that all uploads of a store share. An upload that fails or is
 //! cancelled is aborted, because a store charges for its parts until then.
+//!
+//! The timeout applies to each request, but not to the wait for a buffer, whose holders have their own timeouts.
 
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -14,6 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinHandle;
 
 use super::{Client, Cloud};
+use crate::timeout::within;
 use crate::{Content, Error, Result};
 
 const PART_BYTES: u64 = 8 << 20;
@@ -66,13 +69,13 @@ impl Drop for Unfinished {
 }
 
 impl Cloud {
-    pub async fn put(&self, path: &Path, content: Content) -> Result<()> {
+    pub async fn put(&self, path: &Path, content: Content, timeout: Duration) -> Result<()> {
         let content = Arc::new(content);
         let outcome = if content.size() <= PART_BYTES {
-            let send = |bytes: Bytes| self.client.put(path, bytes.into());
-            self.send_range(path, &content, 0..content.size(), send).await.map(drop)
+            let send = |bytes: Bytes| self.clients.usual.put(path, bytes.into());
+            self.send_range(path, &content, 0..content.size(), timeout, send).await.map(drop)
         } else {
-            self.put_in_parts(path, &content).await
+            self.put_in_parts(path, &content, timeout).await
         };
         if self.buffers.permits.available_permits() == BUFFERS_MAX {
             self.buffers.free().clear();
@@ -80,12 +83,14 @@ impl Cloud {
         outcome
     }
 
-    async fn put_in_parts(&self, path: &Path, content: &Arc<Content>) -> Result<()> {
-        let id =
-            self.client.create_multipart(path).await.map_err(|error| self.explain("write", path, &error))?;
-        let mut unfinished =
-            Unfinished { client: Arc::clone(&self.client), path: path.clone(), id: Some(id.clone()) };
-        let outcome = self.send_parts(path, content, &id).await;
+    async fn put_in_parts(&self, path: &Path, content: &Arc<Content>, timeout: Duration) -> Result<()> {
+        let id = self.write(path, timeout, self.clients.usual.create_multipart(path)).await?;
+        let mut unfinished = Unfinished {
+            client: Arc::clone(&self.clients.aborting),
+            path: path.clone(),
+            id: Some(id.clone()),
+        };
+        let outcome = self.send_parts(path, content, &id, timeout).await;
         if outcome.is_ok() {
             unfinished.id = None;
         }
@@ -95,19 +100,34 @@ impl Cloud {
         outcome
     }
 
-    async fn send_parts(&self, path: &Path, content: &Arc<Content>, id: &String) -> Result<()> {
+    async fn send_parts(
+        &self,
+        path: &Path,
+        content: &Arc<Content>,
+        id: &String,
+        timeout: Duration,
+    ) -> Result<()> {
         let size = content.size();
         let part_bytes = PART_BYTES.max(size.div_ceil(PARTS_MAX));
         let sends = stream::iter(0..size.div_ceil(part_bytes)).map(|index| async move {
             let range = index * part_bytes..size.min((index + 1) * part_bytes);
-            let send = |bytes: Bytes| self.client.put_part(path, id, index as usize, bytes.into());
-            Ok::<_, Error>((index, self.send_range(path, content, range, send).await?))
+            let send = |bytes: Bytes| self.clients.usual.put_part(path, id, index as usize, bytes.into());
+            Ok::<_, Error>((index, self.send_range(path, content, range, timeout, send).await?))
         });
         let mut parts: Vec<(u64, PartId)> = sends.buffer_unordered(PARTS_IN_FLIGHT_MAX).try_collect().await?;
         parts.sort_by_key(|(index, _)| *index);
         let parts = parts.into_iter().map(|(_, part)| part).collect();
-        let completed = self.client.complete_multipart(path, id, parts).await;
-        completed.map(drop).map_err(|error| self.explain("write", path, &error))
+        self.write(path, timeout, self.clients.usual.complete_multipart(path, id, parts)).await.map(drop)
+    }
+
+    async fn write<T>(
+        &self,
+        path: &Path,
+        timeout: Duration,
+        request: impl Future<Output = object_store::Result<T>>,
+    ) -> Result<T> {
+        let call = async { request.await.map_err(|error| self.explain("write", path, &error)) };
+        within(&self.location, timeout, call, || self.explain_timeout()).await
     }
 
     async fn send_range<T, Sending: Future<Output = object_store::Result<T>>>(
@@ -115,11 +135,11 @@ impl Cloud {
         path: &Path,
         content: &Arc<Content>,
         range: Range<u64>,
+        timeout: Duration,
         send: impl FnOnce(Bytes) -> Sending,
     ) -> Result<T> {
-        let failed = |error| self.explain("write", path, &error);
         if let Some(bytes) = content.slice(&range) {
-            return send(bytes).await.map_err(failed);
+            return self.write(path, timeout, send(bytes)).await;
         }
         let _permit = self.buffers.permits.acquire().await.expect("the semaphore is never closed");
         let size = (range.end - range.start) as usize;
@@ -131,10 +151,11 @@ impl Cloud {
             buffer.resize(size, 0);
             content.read(&mut buffer, range.start).map(|()| buffer.freeze())
         });
-        let bytes = reading
+        let bytes = tokio::time::timeout(timeout, reading)
             .await
+            .map_err(|_| Error::Failed("reading the local data to upload has timed out".to_owned()))?
             .map_err(|_| Error::Failed("reading the local data to upload has panicked".to_owned()))??;
-        let outcome = send(bytes.clone()).await.map_err(failed);
+        let outcome = self.write(path, timeout, send(bytes.clone())).await;
         self.buffers.free().extend(bytes.try_into_mut());
         outcome
     }

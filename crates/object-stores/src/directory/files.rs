@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use bytes::Bytes;
+use http_client::streaming::Progress;
 
 use super::pieces::{PIECE_BYTES, PieceWriter};
 use super::unique_name;
@@ -29,6 +30,7 @@ pub enum Condition {
 
 pub struct Files<'a> {
     pub root: &'a Path,
+    pub progress: Progress,
     pub is_cancelled: &'a dyn Fn() -> bool,
 }
 
@@ -52,6 +54,7 @@ impl Files<'_> {
             self.stop_if_cancelled()?;
             content.read(writer.piece(position), position)?;
             writer.write(position).map_err(|error| self.explain("write", key, error))?;
+            self.progress.advance();
         }
         self.publish(&partial, key, condition)
     }

@@ -95,8 +95,9 @@ impl Directory {
         let permit = Arc::clone(threads).acquire_owned().await.expect("the semaphore is never closed");
         let (sender, receiver) = oneshot::channel();
         let root = Arc::clone(&self.root);
+        let progress = crate::timeout::progress();
         let thread = std::thread::Builder::new().name("store-directory".to_owned()).spawn(move || {
-            let outcome = work(&Files { root: &root, is_cancelled: &|| sender.is_closed() });
+            let outcome = work(&Files { root: &root, progress, is_cancelled: &|| sender.is_closed() });
             drop(permit);
             let _ = sender.send(outcome);
         });

@@ -14,7 +14,7 @@ use crate::store::parse_key;
 use crate::{Error, Result};
 
 /// The keys under a prefix such as `barnabas.remote.`.
-pub const SUB_KEYS: [&str; 14] = [
+pub const SUB_KEYS: [&str; 17] = [
     "url",
     "endpoint",
     "ca.file",
@@ -22,6 +22,9 @@ pub const SUB_KEYS: [&str; 14] = [
     "region",
     "path.style.access",
     "checksum",
+    "conditional.writes",
+    "sse.algorithm",
+    "sse.kms.key.id",
     "access.key.id",
     "secret.access.key",
     "gcs.credentials.file",
@@ -108,7 +111,10 @@ impl Values {
         }
         let unused = |key| format!("{} has no effect: it does not apply to this store", self.names[key]);
         let warnings = self.values.keys().map(unused).collect();
-        Ok(Location { service, key_prefix: key_prefix.to_owned(), names: self.names, warnings })
+        let mut location =
+            Location { service, key_prefix: key_prefix.to_owned(), names: self.names, warnings };
+        location.warnings.extend(location.endpoint_warning());
+        Ok(location)
     }
 
     fn s3(&mut self, bucket: &str, endpoint: Option<&Url>) -> Result<S3> {
@@ -143,7 +149,45 @@ impl Values {
                 self.names["secret.access.key"]
             ),
         };
-        Ok(S3 { region, is_path_style: is_path_style || needs_path, source, checksum })
+        let (sse_algorithm, sse_kms_key_id) = self.encryption()?;
+        Ok(S3 {
+            region,
+            is_path_style: is_path_style || needs_path,
+            source,
+            checksum,
+            sse_algorithm,
+            sse_kms_key_id,
+            forbid_overwrite_header: self.forbid_overwrite_header(endpoint)?,
+        })
+    }
+
+    fn encryption(&mut self) -> Result<(Option<String>, Option<String>)> {
+        let algorithm = self.take("sse.algorithm");
+        let key_id = self.take("sse.kms.key.id");
+        let algorithm_name = &self.names["sse.algorithm"];
+        let key_name = &self.names["sse.kms.key.id"];
+        if key_id.as_ref().is_some_and(|id| !id.bytes().all(|byte| byte.is_ascii_graphic())) {
+            refuse!("{key_name} must be the id, ARN or alias of a key");
+        }
+        match (algorithm.as_deref(), &key_id) {
+            (Some("aws:kms" | "aws:kms:dsse"), _) | (None | Some("AES256"), None) => Ok((algorithm, key_id)),
+            (None | Some("AES256"), Some(_)) => refuse!("{key_name} needs {algorithm_name}=aws:kms"),
+            (Some(_), _) => refuse!("{algorithm_name} must be AES256, aws:kms or aws:kms:dsse"),
+        }
+    }
+
+    fn forbid_overwrite_header(&mut self, endpoint: Option<&Url>) -> Result<Option<&'static str>> {
+        let default = match endpoint.and_then(Url::domain) {
+            Some(host) if host.ends_with(".aliyuncs.com") => "oss",
+            Some(host) if host.ends_with(".myqcloud.com") => "cos",
+            _ => "standard",
+        };
+        match self.take("conditional.writes").as_deref().unwrap_or(default) {
+            "standard" => Ok(None),
+            "oss" => Ok(Some("x-oss-forbid-overwrite")),
+            "cos" => Ok(Some("x-cos-forbid-overwrite")),
+            _ => refuse!("{} must be standard, oss or cos", self.names["conditional.writes"]),
+        }
     }
 
     fn azure(&mut self) -> Result<Provider> {

@@ -56,6 +56,10 @@ pub(crate) struct S3 {
     pub is_path_style: bool,
     pub source: crate::aws::Source,
     pub checksum: Option<object_store::aws::Checksum>,
+    pub sse_algorithm: Option<String>,
+    pub sse_kms_key_id: Option<String>,
+    /// The vendor's header that takes the place of `If-None-Match: *`.
+    pub forbid_overwrite_header: Option<&'static str>,
 }
 
 impl Location {
@@ -78,6 +82,13 @@ impl Location {
     /// A sentence for each setting that has no effect.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
+    }
+
+    /// The one among the warnings that says that the environment names another server.
+    pub fn endpoint_warning(&self) -> Option<String> {
+        let Service::Bucket(bucket) = &self.service else { return None };
+        let Provider::S3(_) = bucket.provider else { return None };
+        crate::aws::endpoint_warning(self.name("endpoint"), bucket.endpoint.as_ref().map_or("", Url::as_str))
     }
 
     /// Whether a key means the same object in both, so that [`Store::copy`](crate::Store::copy) can copy between them.

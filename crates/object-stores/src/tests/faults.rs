@@ -223,3 +223,71 @@ async fn without_keys_the_chain_gives_credentials_once() {
         requests[4].head.contains("Credential=leased/") && requests[4].head.contains("security-token: t")
     );
 }
+
+#[tokio::test]
+async fn an_upload_that_makes_progress_outlasts_its_timeout() {
+    let timeout = Duration::from_secs(2);
+    let mock = Mock::start(|_| ok(""));
+    // One request, far larger than the buffers of its socket.
+    let body = Bytes::from(vec![0; 96 << 20]);
+    let bucket = open(&format!("{} checksum=none", mock.settings()));
+    let of_bucket = bucket.put_if_absent("slow", body.clone(), timeout);
+
+    let url = format!("{}/b/slow", mock.url).parse().unwrap();
+    let of_sink = tokio::task::spawn_blocking(move || {
+        crate::aws::Http::new(None, "", None)?.send("PUT", &url, Default::default(), &body, timeout)
+    });
+    of_bucket.await.unwrap();
+    assert!(of_sink.await.unwrap().unwrap().is_success());
+}
+
+#[tokio::test]
+async fn a_whole_result_without_entries_means_that_all_are_deleted() {
+    for (body, is_deleted) in [
+        ("<DeleteResult></DeleteResult>", true),
+        ("<?xml version='1.0'?>\n<DeleteResult xmlns='http://a/'>\n</DeleteResult>\n", true),
+        ("<DeleteResult xmlns='http://a/'/>", true),
+        ("<DeleteResult xmlns='http://a/'>", false),
+        ("<html></html>", false),
+        ("", false),
+    ] {
+        let outcome = Mock::start(move |_| ok(body)).s3().delete(&["k".to_owned()], TIMEOUT).await;
+        assert_eq!(outcome.is_ok(), is_deleted, "{body}");
+    }
+}
+
+#[tokio::test]
+async fn only_requests_that_create_an_object_ask_for_encryption() {
+    let mock = multipart(|| ok(""), || error(403, "AccessDenied"));
+    let store = open(&format!("{} sse.algorithm=aws:kms sse.kms.key.id=key", mock.settings()));
+    store.put("k", vec![0], TIMEOUT).await.unwrap();
+    store.put_if_absent("k", "a".into(), TIMEOUT).await.unwrap();
+    store.get("k", None, TIMEOUT).await.unwrap();
+    store.put("k", vec![0; TWO_PARTS], TIMEOUT).await.unwrap_err();
+    mock.wait_for(ABORT).await;
+    for Request { head, .. } in mock.requests() {
+        let creates = head.starts_with("PUT /b/k ") || head.starts_with("POST /b/k?uploads");
+        for part in ["encryption: aws:kms", "kms-key-id: key", ";x-amz-server-side-encryption;"] {
+            assert_eq!(head.contains(part), creates, "{head}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn oss_and_cos_get_their_own_condition() {
+    for vendor in ["oss", "cos"] {
+        let mock = Mock::start(
+            |requests| if requests.len() == 2 { error(409, "FileAlreadyExists") } else { ok("") },
+        );
+        let store = open(&format!("{} conditional.writes={vendor}", mock.settings()));
+        let version = store.put_if_absent("k", "a".into(), TIMEOUT).await.unwrap();
+        assert_eq!(store.put_if_absent("k", "b".into(), TIMEOUT).await, Err(Error::Conflict));
+        let replaced = store.put_if_unchanged("k", "c".into(), &version, TIMEOUT).await;
+        assert!(matches!(replaced, Err(Error::Refused(_))));
+        store.put("k", vec![0], TIMEOUT).await.unwrap();
+        let requests = mock.requests();
+        // Once as a header, and once among the signed ones.
+        assert_eq!(requests[0].head.matches(&format!("x-{vendor}-forbid-overwrite")).count(), 2);
+        assert!(!requests[0].head.contains("if-none-match") && !requests[2].head.contains("forbid"));
+    }
+}

@@ -39,6 +39,10 @@ fn our_keys() {
         ("url=s3://b secret.access.key=hunter2", "must be set together"),
         ("url=s3://b endpoint=http://id:hunter2@h", "endpoint must be a URL"),
         ("url=s3://b proxy.url=http://id:1/hunter2@h", "proxy.url must be a URL"),
+        ("url=s3://b conditional.writes=none", "must be standard, oss or cos"),
+        ("url=s3://b sse.algorithm=hunter2", "sse.algorithm must be"),
+        ("url=s3://b sse.kms.key.id=k", "needs sse.algorithm=aws:kms"),
+        ("url=gs://b sse.algorithm=AES256", "sse.algorithm has no effect"),
         ("url=s3://b checksum=md5", "checksum must be"),
         ("url=gs://b gcs.credentials.file=f gcs.credentials.json=hunter2", "set only one of"),
     ] {
@@ -103,5 +107,19 @@ fn malformed_credentials_are_not_quoted() {
     ] {
         let location = Location::from_properties(&properties(text), "").unwrap().unwrap();
         check(Store::open(&location).map(|_| None), "are malformed");
+    }
+}
+
+#[test]
+fn the_endpoint_chooses_the_kind_of_conditional_writes() {
+    for (settings, expected) in [
+        ("endpoint=oss-cn-hangzhou.aliyuncs.com", Some("x-oss-forbid-overwrite")),
+        ("endpoint=cos.ap-guangzhou.myqcloud.com", Some("x-cos-forbid-overwrite")),
+        ("endpoint=cos.ap-guangzhou.myqcloud.com conditional.writes=standard", None),
+        ("endpoint=minio", None),
+    ] {
+        let location = Location::from_properties(&properties(&format!("url=s3://b {settings}")), "");
+        let Service::Bucket(bucket) = location.unwrap().unwrap().service else { panic!() };
+        assert!(matches!(bucket.provider, Provider::S3(s3) if s3.forbid_overwrite_header == expected));
     }
 }

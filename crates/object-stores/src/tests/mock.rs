@@ -41,7 +41,7 @@ pub struct Mock {
 }
 
 impl Mock {
-    /// `respond` gets all requests so far, and responds to the last one.
+    /// `respond` gets all requests so far, and responds to the last one. The object `slow` is received at 40 MiB/s.
     pub fn start(respond: impl Fn(&[Request]) -> Reply + Send + Sync + 'static) -> Mock {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let mock =
@@ -62,10 +62,11 @@ impl Mock {
     }
 
     pub fn s3(&self) -> Store {
-        super::open(&format!(
-            "url=s3://b/p endpoint={} access.key.id=id secret.access.key={SECRET}",
-            self.url
-        ))
+        super::open(&self.settings())
+    }
+
+    pub fn settings(&self) -> String {
+        format!("url=s3://b/p endpoint={} access.key.id=id secret.access.key={SECRET}", self.url)
     }
 
     pub fn requests(&self) -> Vec<Request> {
@@ -93,7 +94,12 @@ fn serve(socket: TcpStream, respond: &dyn Fn(Request) -> Reply) -> Option<()> {
         }
         let size = head.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
         let mut body = vec![0; size.unwrap_or(0)];
-        reader.read_exact(&mut body).ok()?;
+        for piece in body.chunks_mut(1 << 20) {
+            reader.read_exact(piece).ok()?;
+            if head.starts_with("PUT /b/slow ") {
+                std::thread::sleep(Duration::from_millis(25));
+            }
+        }
         match respond(Request { head, body }) {
             Reply::Whole(status, headers, body) => {
                 let size = body.len();

@@ -27,6 +27,11 @@ pub(crate) fn is_section_key(key: &str) -> bool {
     key.starts_with(SECTION_PREFIX)
 }
 
+/// The value of `-Dname=value` in the environment variable `KAFKA_OPTS`.
+pub fn java_option(name: &str) -> Option<String> {
+    system_properties(&std::env::var("KAFKA_OPTS").unwrap_or_default()).remove(name)
+}
+
 /// [`java_options`] of the environment variable `KAFKA_OPTS`.
 pub fn java_options_from_environment() -> Result<Properties, Error> {
     java_options(&std::env::var("KAFKA_OPTS").unwrap_or_default())

@@ -9,7 +9,7 @@ mod tokens;
 use std::collections::BTreeMap;
 
 pub(crate) use file::{check_allowed, is_section_key, section_key};
-pub use file::{java_options, java_options_from_environment, login_modules};
+pub use file::{java_option, java_options, java_options_from_environment, login_modules};
 
 use crate::Error;
 use crate::mechanism::Mechanism;
@@ -20,6 +20,7 @@ pub(crate) const CONFIG: &str = "sasl.jaas.config";
 const PLAIN_MODULE: &str = "org.apache.kafka.common.security.plain.PlainLoginModule";
 const SCRAM_MODULE: &str = "org.apache.kafka.common.security.scram.ScramLoginModule";
 const OAUTH_MODULE: &str = "org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule";
+pub(crate) const MSK_MODULE: &str = "software.amazon.msk.auth.iam.IAMLoginModule";
 const KERBEROS_MODULE: &str = "com.sun.security.auth.module.Krb5LoginModule";
 const IBM_KERBEROS_MODULE: &str = "com.ibm.security.auth.module.Krb5LoginModule";
 
@@ -41,7 +42,7 @@ fn classes_of(mechanism: Mechanism) -> &'static [&'static str] {
     match mechanism {
         Mechanism::Plain => &[PLAIN_MODULE],
         Mechanism::Scram(_) => &[SCRAM_MODULE],
-        Mechanism::OAuthBearer => &[OAUTH_MODULE],
+        Mechanism::OAuthBearer => &[OAUTH_MODULE, MSK_MODULE],
         Mechanism::Gssapi => &[KERBEROS_MODULE, IBM_KERBEROS_MODULE],
     }
 }
@@ -52,10 +53,22 @@ pub(crate) struct Jaas(Vec<Module>);
 impl Jaas {
     /// Reads `sasl.jaas.config`, or else the section `KafkaClient` of the JAAS file.
     pub fn of(properties: &Properties) -> Result<Jaas, Error> {
+        let jaas = Jaas::of_msk(properties)?;
+        if jaas.0.iter().any(|module| module.is_one_of(&[MSK_MODULE])) {
+            return Err(Error::Config(format!(
+                "{CONFIG}: {MSK_MODULE} is only for clients with sasl.mechanism=AWS_MSK_IAM"
+            )));
+        }
+        Ok(jaas)
+    }
+
+    /// Also accepts the module of MSK's IAM authentication.
+    pub fn of_msk(properties: &Properties) -> Result<Jaas, Error> {
         let line = get(properties, CONFIG).or_else(|| get(properties, &section_key("KafkaClient")));
         let modules = parser::modules(line.unwrap_or_default())
             .map_err(|fault| Error::Config(format!("{CONFIG}, {fault}")))?;
-        let known = [PLAIN_MODULE, SCRAM_MODULE, OAUTH_MODULE, KERBEROS_MODULE, IBM_KERBEROS_MODULE];
+        let known =
+            [PLAIN_MODULE, SCRAM_MODULE, OAUTH_MODULE, MSK_MODULE, KERBEROS_MODULE, IBM_KERBEROS_MODULE];
         if let Some(other) = modules.iter().find(|module| !module.is_one_of(&known)) {
             let name = if other.class.ends_with("Module") { &other.class } else { "that it names" };
             return Err(Error::Config(format!(

@@ -12,7 +12,7 @@ use crate::error::printable;
 use crate::jaas::Jaas;
 use crate::mechanism::{Mechanism, kafka_class};
 use crate::properties::{get, read_text};
-use crate::{Error, Properties};
+use crate::{Error, MskTokens, Properties};
 
 const RETRY: [&str; 2] = ["sasl.login.retry.backoff.ms", "sasl.login.retry.backoff.max.ms"];
 
@@ -28,6 +28,7 @@ enum Source {
     Endpoint(Grant, TokenCache),
     Given(String),
     Supplied(TokenSupplier),
+    Msk(MskTokens),
 }
 
 type TokenSupplier = Box<dyn Fn() -> Result<String, String> + Send + Sync>;
@@ -66,11 +67,24 @@ impl OAuthLogin {
         OAuthLogin { source: Source::Supplied(supplier), extensions: String::new() }
     }
 
+    pub fn for_msk(tokens: MskTokens) -> OAuthLogin {
+        OAuthLogin { source: Source::Msk(tokens), extensions: String::new() }
+    }
+
+    pub fn is_for_msk(&self) -> bool {
+        matches!(self.source, Source::Msk(_))
+    }
+
     pub fn token(&self) -> Result<String, Error> {
         Ok(match &self.source {
             Source::Unsecured(unsecured) => unsecured.token(now_ms()),
             Source::Given(token) => token.clone(),
             Source::Supplied(supplier) => checked(supplier().map_err(Error::Refused)?)?,
+            Source::Msk(_) => {
+                return Err(Error::Config(
+                    "The tokens of MSK's IAM authentication go only to brokers".to_owned(),
+                ));
+            }
             Source::File(path) => read_token(TOKEN_URL, path)?,
             Source::Endpoint(grant, cache) => {
                 cache.token(&now_ms, |has_valid_token| match has_valid_token {
@@ -81,8 +95,11 @@ impl OAuthLogin {
         })
     }
 
-    pub fn begin(self: &Arc<Self>) -> Result<OAuthExchange, Error> {
-        let token = self.token()?;
+    pub fn begin(self: &Arc<Self>, host: &str) -> Result<OAuthExchange, Error> {
+        let token = match &self.source {
+            Source::Msk(tokens) => tokens(host)?,
+            _ => self.token()?,
+        };
         Ok(OAuthExchange { login: self.clone(), state: State::New(message::write(&token, &self.extensions)) })
     }
 }

@@ -23,7 +23,7 @@ pub use key_source::KeySource;
 pub(crate) use server::{Validator, Verdict};
 
 const JWKS_URL: &str = "sasl.oauthbearer.jwks.endpoint.url";
-const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
+pub(crate) const TOKEN_URL: &str = "sasl.oauthbearer.token.endpoint.url";
 
 /// The clock of the client's side.
 fn now_ms() -> i64 {

@@ -3,6 +3,7 @@
 mod endpoints;
 mod fuzz;
 mod kerberos;
+mod msk;
 mod passwords;
 mod support;
 mod tokens;

@@ -69,8 +69,14 @@ impl ConfigurationValues {
     }
 
     fn add_container_variables(&mut self, mut variables: BTreeMap<String, String>) {
-        // The SASL listeners read the JAAS file and the Kerberos configuration that `KAFKA_OPTS` names.
-        variables.retain(|name, value| name != "KAFKA_OPTS" || !value.contains("-Djava.security."));
+        // The SASL listeners read the JAAS file and the Kerberos configuration that `KAFKA_OPTS` names, and clients
+        // read its lists of allowed addresses.
+        let is_read = |value: &str| {
+            ["-Djava.security.", "-Dbarnabas.msk.", ".oauthbearer.allowed."]
+                .iter()
+                .any(|part| value.contains(part))
+        };
+        variables.retain(|name, value| name != "KAFKA_OPTS" || !is_read(value));
         let is_for_java = |name: &&str| JAVA_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
         let for_java: Vec<&str> = variables.keys().map(String::as_str).filter(is_for_java).collect();
         if !for_java.is_empty() {

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use metadata::configs::{Scope, registry};
@@ -111,6 +112,7 @@ fn calls_write_read_and_delete() {
     let segment = root.path().join("segment");
     fs::write(&segment, "..plain..").unwrap();
     let file = OsFileSystem.open(&segment, OpenMode::Read).unwrap();
+    let owner = Arc::new(());
     let put = |size| {
         // The header of a zstd frame with one raw block of five bytes.
         let header = Bytes::from_static(&[0x28, 0xb5, 0x2f, 0xfd, 0x20, 5, 0x29, 0, 0]);
@@ -118,6 +120,7 @@ fn calls_write_read_and_delete() {
         StoreRequest::Put {
             key: "a/b".to_owned(),
             parts: vec![RecordsPart::Bytes(header), RecordsPart::File(slice)],
+            owner: Arc::downgrade(&owner),
         }
     };
     assert!(matches!(call(&store, put(8)), Err(StoreError::Failed(_))));
@@ -141,4 +144,21 @@ fn a_hung_call_delays_neither_others_nor_the_stop() {
     assert_eq!(call(&store, get("none", false)), Err(StoreError::NotFound));
     drop(store);
     assert!(endless.recv().is_err());
+}
+
+#[test]
+fn an_upload_ends_with_its_owner() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("http://{}", silent.local_addr().unwrap());
+    let settings =
+        [("url", "s3://b"), ("endpoint", &endpoint), ("access.key.id", "i"), ("secret.access.key", "s")];
+    let properties = settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
+    let location = object_stores::Location::from_properties(&properties, "").unwrap().unwrap();
+    let store = RemoteStore::start(location).unwrap();
+    let owner = Arc::new(());
+    let put = StoreRequest::Put { key: "k".to_owned(), parts: Vec::new(), owner: Arc::downgrade(&owner) };
+    let reply = submit(&store, i64::MAX, put);
+    let _connection = silent.accept().unwrap();
+    drop(owner);
+    assert!(reply.recv().unwrap().result.unwrap_err().to_string().contains("no longer needed"));
 }

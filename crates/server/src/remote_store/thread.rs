@@ -3,7 +3,7 @@
 
 use std::io;
 use std::ops::Range;
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, Weak, mpsc};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -19,6 +19,7 @@ const THREAD_NAME: &str = "store";
 /// Shards take precedence, but a busy one leaves these threads a tenth of its processor, so uploads go on.
 const NICENESS: i32 = 10;
 const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
+const OWNER_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether a panic on the current thread only fails a call to the store.
 pub fn is_store_thread() -> bool {
@@ -60,10 +61,7 @@ impl RemoteStore {
         let StoreCall { id, timeout_ms, request } = call;
         let timeout = Duration::from_millis(timeout_ms.try_into().unwrap_or(0));
         let client = Arc::clone(&self.client);
-        let task = self.runtime.spawn(async move {
-            let outcome = tokio::time::timeout(timeout, client.run(request, timeout)).await;
-            outcome.unwrap_or(Err(StoreError::Timeout))
-        });
+        let task = self.runtime.spawn(async move { client.run(request, timeout).await });
         self.runtime.spawn(boxed(async move {
             let result = task.await.unwrap_or_else(|_| Err(panicked()));
             reply(StoreReply { id, result });
@@ -99,15 +97,25 @@ impl Client {
     }
 
     async fn run(&self, request: StoreRequest, timeout: Duration) -> Result<Body, StoreError> {
-        let store = self.store().await.map_err(convert)?;
+        let opened = tokio::time::timeout(timeout, self.store()).await;
+        let store = opened.map_err(|_| StoreError::Timeout)?.map_err(convert)?;
         let done = match request {
-            StoreRequest::Put { key, parts } => store.put(&key, content(parts), timeout).await,
+            StoreRequest::Put { key, parts, owner } => tokio::select! {
+                outcome = store.put(&key, content(parts), timeout) => outcome,
+                () = dropped(owner) => Err(Error::Failed("the upload is no longer needed".to_owned())),
+            },
             StoreRequest::Delete { keys } => store.delete(&keys, timeout).await,
             StoreRequest::Get { key, range, is_compressed } => {
                 return get(store, &key, range, is_compressed, timeout).await.map(Body::checked);
             }
         };
         done.map(|()| Body::default()).map_err(convert)
+    }
+}
+
+async fn dropped(owner: Weak<()>) {
+    while owner.strong_count() > 0 {
+        tokio::time::sleep(OWNER_POLL_INTERVAL).await;
     }
 }
 

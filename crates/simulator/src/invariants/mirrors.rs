@@ -10,6 +10,7 @@
 //! - When a promotion is decided, the copy has all that the source had committed before the last look at it, and no
 //!   transaction was open there. The group repeats no record below the offsets that it had committed by then. The one
 //!   exception is an older offset from a second coordinator, or from a commit that got no response (decision 0031).
+//! - No coordinator commits an offset once the brokers know of the ending.
 //! - After either ending, the group gets every record that is not deleted. If the source has lost records, that holds
 //!   only for those of the new producers.
 //! - A new idempotent producer is never refused, and each acknowledged record of a new producer is in the log once.
@@ -118,6 +119,8 @@ struct Partition {
     /// Each batch that the source has ever committed, with the batch before it.
     predecessors: BTreeMap<Bytes, Option<Bytes>>,
     has_source_lost: bool,
+    /// The offsets that a power loss has taken from the middle of a leader's log.
+    source_gaps: Vec<Range<i64>>,
     deleted_below: i64,
     copy: History,
     /// The offset of the first batch that the ending or a new producer has written.
@@ -169,6 +172,14 @@ impl Mirrors {
         self.last_value + if side == Side::Destination { NEW_VALUES } else { 0 }
     }
 
+    pub fn deleted_below(&self, index: usize) -> i64 {
+        self.partitions[index].deleted_below
+    }
+
+    pub fn has_source_gap(&self, index: usize) -> bool {
+        !self.partitions[index].source_gaps.is_empty()
+    }
+
     pub fn has_source_lost(&self) -> bool {
         self.partitions.iter().any(|partition| partition.has_source_lost)
     }
@@ -199,6 +210,13 @@ impl Mirrors {
             .predecessors
             .entry(batch.bytes.clone())
             .or_insert(before.map(|before| before.bytes.clone()));
+        if let Some(gap) = before.map(|before| before.offsets.end..batch.offsets.start)
+            && self.may_source_lose
+            && gap.end > gap.start.max(partition.deleted_below)
+        {
+            partition.has_source_lost = true;
+            partition.source_gaps.push(gap);
+        }
         if !is_newest_leader || partition.source.get(&batch.offsets.start) == Some(batch) {
             return Ok(());
         }
@@ -241,7 +259,8 @@ impl Mirrors {
             let is_known = partition.copy.get(&offset) == Some(batch);
             return if is_known { Ok(()) } else { Err(format!("{batch} replaces what was committed")) };
         }
-        if offset > end {
+        let is_gap_of_source = partition.source_gaps.contains(&(end..offset));
+        if offset > end && !is_gap_of_source {
             if offset > partition.deleted_below {
                 return Err(format!("the copy lacks {end}..{offset}, which the source has not deleted"));
             }
@@ -256,7 +275,7 @@ impl Mirrors {
                 return Err(format!("{batch} is copied after the ending at {own}"));
             }
             let last = partition.copy.values().next_back().map(|last| &last.bytes);
-            if offset > partition.deleted_below && predecessor.as_ref() != last {
+            if offset > partition.deleted_below && !is_gap_of_source && predecessor.as_ref() != last {
                 return Err(format!("{batch} follows another batch than in the source"));
             }
         } else if !is_filler {

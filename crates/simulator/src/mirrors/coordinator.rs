@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use metadata::image::MetadataImage;
 use mirror_rules::command::Command;
-use mirror_rules::copying::group_offset;
+use mirror_rules::copying::{committer_client_id, group_offset};
 use mirror_rules::promotion::{self, Completeness, QUIET_TIME};
 use mirror_rules::state::Phase;
 
@@ -14,7 +14,7 @@ use super::requests::Bound;
 use super::sites::MirroredTopic;
 use super::task::Task;
 use super::{GROUP, PARTITIONS, Side};
-use crate::world::MachineIndex;
+use crate::world::{MachineIndex, SECOND};
 
 type Ends = BTreeMap<usize, i64>;
 type Groups = BTreeMap<&'static str, [Option<i64>; PARTITIONS]>;
@@ -27,6 +27,7 @@ pub struct Coordinator<'a> {
 impl Coordinator<'_> {
     /// The service has a lock that keeps these two apart.
     pub async fn copy_offsets_and_promote(&self) {
+        self.task.client_id.get_or_init(|| committer_client_id(self.machine as i32 + 1));
         loop {
             self.task.sleep_about_ms(150).await;
             self.copy_offsets().await;
@@ -37,6 +38,7 @@ impl Coordinator<'_> {
     }
 
     /// A further coordinator, as on a broker that gets no metadata. It copies offsets for seconds after an ending.
+    /// Like that of release 0.3.0, it has no client id by which it could be fenced.
     pub async fn copy_offsets_unaware(&self) {
         let task = self.task;
         task.sleep_until(task.schedule.ending_at).await;
@@ -61,9 +63,7 @@ impl Coordinator<'_> {
     /// `None` if another broker is the coordinator. A topic that has diverged only waits for its ending.
     fn topic_in(&self, is_wanted: impl Fn(Phase) -> bool) -> Option<MirroredTopic> {
         let read = |image: &MetadataImage| {
-            let brokers = image.cluster.brokers.values();
-            let active = brokers.filter(|broker| !broker.fenced && !broker.in_controlled_shutdown);
-            let is_coordinator = active.map(|broker| broker.id).min() == Some(self.machine as i32 + 1);
+            let is_coordinator = image.mirror_coordinator() == Some(self.machine as i32 + 1);
             let topic = MirroredTopic::in_image(image)?;
             let phase = topic.entry.phase;
             let has_diverged =
@@ -94,11 +94,21 @@ impl Coordinator<'_> {
             wanted.push((partition, group_offset(offset, written.high_watermark)));
         }
         let current = task.group_offsets(Side::Destination).await?;
+        if task.has_faults() && task.one_in(20) {
+            task.count("coordinator frozen");
+            task.sleep(task.below(5 * SECOND)).await;
+        }
         for (partition, offset) in wanted {
             if current[partition] != Some(offset) {
                 task.log_line(|| format!("copies the offset {offset} of partition {partition}"));
                 task.checks.borrow_mut().on_offset_sent(partition, self.machine, offset);
+                let is_fenced = task.client_id.get().is_some() && task.knows_ending_everywhere();
                 task.commit(Side::Destination, partition, offset).await?;
+                if is_fenced {
+                    task.check::<()>(|_| {
+                        Err(format!("a coordinator has committed {offset} after the ending"))
+                    });
+                }
                 task.checks.borrow_mut().on_offset_copied(partition, self.machine, offset);
             }
         }

@@ -14,6 +14,7 @@ use super::sites::MirroredTopic;
 use super::{Side, TOPIC};
 use crate::audit::segments;
 use crate::invariants::mirrors::{Mirrors, Stored};
+use crate::tiered::logs::Uploads;
 use crate::world::{MachineIndex, World};
 
 pub struct Observer {
@@ -39,6 +40,15 @@ impl Observer {
 
     pub fn is_copy(&self, id: &TopicIdPartition) -> bool {
         self.side == Side::Destination && self.topic == Some(id.topic_id)
+    }
+
+    /// The offset below which a copy may lack records, because its source has deleted them.
+    pub fn deleted_below(&self, id: &TopicIdPartition) -> Option<i64> {
+        self.is_copy(id).then(|| self.checks.borrow().deleted_below(id.partition as usize))
+    }
+
+    pub fn has_copied_gap(&self, id: &TopicIdPartition) -> bool {
+        self.is_copy(id) && self.checks.borrow().has_source_gap(id.partition as usize)
     }
 
     fn observe(
@@ -102,7 +112,7 @@ impl World {
         self.mirror = Some(observer);
     }
 
-    /// The batches in a replica's files that end within these offsets, or at their end.
+    /// The batches in a replica's files and remote segments that end within these offsets, or at their end.
     pub(super) fn stored_batches(
         &self,
         machine: MachineIndex,
@@ -110,11 +120,19 @@ impl World {
         offsets: std::ops::Range<i64>,
     ) -> Option<Vec<Stored>> {
         let files = self.files(machine);
-        let all = segments(files, self.replica_log(machine, id)?.directory())?;
+        let log = self.replica_log(machine, id)?;
+        let all = segments(files, log.directory())?;
         let first = all.iter().rposition(|segment| segment.base <= offsets.start).unwrap_or(0);
-        let mut found = Vec::new();
+        let mut contents = Vec::new();
+        let remote = offsets.start.max(log.start_offset().0)..log.first_segment_base().0;
+        if !remote.is_empty() {
+            contents.push(self.remote_records(id, log, remote, Uploads::OfCopy).bytes);
+        }
         for segment in &all[first..] {
-            let bytes = files.read(&segment.path).ok()?;
+            contents.push(files.read(&segment.path).ok()?);
+        }
+        let mut found = Vec::new();
+        for bytes in contents {
             let batches = Batches::new(&bytes).map_while(Result::ok);
             let wanted = batches.filter(|batch| offsets.contains(&batch.last_offset().0));
             found.extend(wanted.map(|batch| Stored::new(&batch)));

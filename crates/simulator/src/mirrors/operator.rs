@@ -2,15 +2,16 @@
 
 use mirror_rules::keys::{BOOTSTRAP_SERVERS, SOURCE_CLUSTER_ID};
 use mirror_rules::state::{CREATION_KEY, Change, Phase, TopicEntry, alter_request};
+use platform::Random;
 use protocol::messages::DeleteRecordsRequest;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use protocol::messages::delete_records_request::{DeleteRecordsPartition, DeleteRecordsTopic};
-use types::TopicIdPartition;
 
 use super::requests::{Bound, OFFSETS_TOPIC, TRANSACTIONS_TOPIC, is_success};
 use super::task::Task;
 use super::{PARTITIONS, Side, TOPIC};
 use crate::clients::cluster_drills::requests::create;
+use crate::tiered::setup;
 use crate::world::SECOND;
 
 const MIRROR: &str = "old";
@@ -36,6 +37,9 @@ pub async fn set_up(task: &Task, side: Side) {
         let entry =
             TopicEntry { phase: Phase::Mirroring, mirror: MIRROR.to_owned(), source_id, uncopied: None };
         configs.push((CREATION_KEY, entry.to_string()));
+        if task.world(side).model.tiered.is_used {
+            setup::tier(&mut configs, 1024, &mut Random::new(task.below(u64::MAX)));
+        }
     }
     create_topic(task, side, TOPIC, configs).await;
 }
@@ -128,15 +132,7 @@ async fn move_to(task: &Task, phase: Phase) {
 pub async fn delete_records(task: &Task) -> Option<()> {
     let source = task.replica(Side::Source, task.below(PARTITIONS as u64) as usize)?;
     let end = task.offset(source, Bound::HighWatermark).await?;
-    let mut offset = if task.one_in(3) { end } else { (end - task.below(30) as i64).max(0) };
-    let nodes = task.world(Side::Destination).machines.len();
-    if nodes > 1 && !task.schedule.overtakes_replicas {
-        let id = TopicIdPartition { topic_id: task.copy()?.id, partition: source.partition as i32 };
-        for machine in 0..nodes {
-            let world = task.world(Side::Destination);
-            offset = offset.min(world.replica_log(machine, &id).map_or(0, |log| log.end_offset().0));
-        }
-    }
+    let offset = if task.one_in(3) { end } else { (end - task.below(30) as i64).max(0) };
     let partitions = vec![DeleteRecordsPartition { partition_index: source.partition as i32, offset }];
     let topics = vec![DeleteRecordsTopic { name: TOPIC.into(), partitions }];
     task.log_line(|| format!("deletes the records of partition {} below {offset}", source.partition));

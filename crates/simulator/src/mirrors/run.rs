@@ -19,6 +19,8 @@ use crate::faults::{self, Fault};
 use crate::invariants::mirrors::Mirrors;
 use crate::node::{Cluster, Machine};
 use crate::power_cuts::PowerCuts;
+use crate::tiered::bucket::Bucket;
+use crate::tiered::setup;
 use crate::trace::Trace;
 use crate::world::{MachineIndex, SECOND, World, WorldEvent};
 use crate::{Options, Report};
@@ -27,16 +29,12 @@ use crate::{Options, Report};
 const RECOVERY_TIME: u64 = 40 * SECOND;
 /// These would keep the checks from reading a log.
 const UNUSED_FAULTS: [Fault; 3] = [Fault::ReadError, Fault::BitRot, Fault::MisdirectedWrite];
-/// Below this seed, deletions overtake only a copy with a single replica. From here on, some seeds fail,
-/// because of a known fault: a leader that skips deleted offsets writes other batches in the same epoch as a leader that
-/// has copied them, so a follower does not notice that its log differs.
-const FIRST_SEED_THAT_OVERTAKES_REPLICAS: u64 = 1_000_000;
 const PRODUCERS: [Option<&str>; 3] = [None, Some("payments"), Some("refunds")];
 
 pub fn run(options: &Options) -> Report {
     let mut random = Random::new(options.seed ^ 0x3144_0400_0000_0000);
     let shards = options.shards.unwrap_or(1 + random.below(2) as u16);
-    let schedule = schedule(options.seed, &mut random);
+    let schedule = schedule(&mut random);
     let checks = Rc::new(RefCell::new(Mirrors::new(schedule.source_outage_at.is_some())));
     let worlds = Side::BOTH.map(|side| {
         let mut world = world(options, side, shards, &mut random);
@@ -90,7 +88,7 @@ fn run_events(sites: &Sites, tasks: &mut Tasks, log: &mut Vec<String>) -> Option
     }
 }
 
-fn schedule(seed: u64, random: &mut Random) -> Schedule {
+fn schedule(random: &mut Random) -> Schedule {
     let faults_end_at = (13 + random.below(5)) * SECOND;
     let ending_at = 6 * SECOND + random.below(faults_end_at - 8 * SECOND);
     let source_outage_at = random.one_in(4).then(|| 3 * SECOND + random.below(ending_at / 2 - 2 * SECOND));
@@ -105,7 +103,6 @@ fn schedule(seed: u64, random: &mut Random) -> Schedule {
         faults_end_at,
         source_outage_at,
         deletes_records: random.one_in(2),
-        overtakes_replicas: seed >= FIRST_SEED_THAT_OVERTAKES_REPLICAS,
         link_down: link_down_at..link_down_at + link_down_us,
         late_write_at: random.one_in(2).then(|| ending_at + 2 * SECOND + random.below(4 * SECOND)),
     }
@@ -116,6 +113,8 @@ fn world(options: &Options, side: Side, shards: u16, random: &mut Random) -> Wor
     let nodes = options.nodes.unwrap_or(drawn);
     let mut settings = crate::run::settings(random, nodes);
     settings.early_fencing_timeout_ms = crate::sick_nodes::timeout_ms(options.seed);
+    let is_tiered = side == Side::Destination && setup::is_tiered(options.seed);
+    settings.remote_key_prefix = is_tiered.then(|| setup::KEY_PREFIX.into());
     let cluster = Arc::new(Cluster {
         id: side.cluster_id(),
         nodes,
@@ -130,7 +129,11 @@ fn world(options: &Options, side: Side, shards: u16, random: &mut Random) -> Wor
         has_schema_registry: false,
         has_periodic_elections: false,
         balancer: None,
-        tiering_properties: Vec::new(),
+        tiering_properties: if is_tiered {
+            setup::broker_properties(options.seed, nodes)
+        } else {
+            Vec::new()
+        },
         settings,
     });
     let machine =
@@ -146,6 +149,7 @@ fn world(options: &Options, side: Side, shards: u16, random: &mut Random) -> Wor
     world.model.is_cluster = nodes > 1;
     world.model.images.is_single_node = nodes == 1;
     world.model.nodes = nodes;
+    world.model.tiered.is_used = is_tiered;
     world.model.directories = 1;
     world.model.records_directories = true;
     world.model.sick_nodes.timeout_us = cluster.settings.early_fencing_timeout_ms as u64 * 1000;
@@ -171,6 +175,9 @@ fn plan_faults(world: &mut World, side: Side, schedule: &Schedule, random: &mut 
         if random.one_in(share) && !UNUSED_FAULTS.contains(&fault) {
             world.schedule(after, WorldEvent::Fault(random.below(nodes as u64) as usize, fault));
         }
+    }
+    if world.model.tiered.is_used {
+        world.bucket = Bucket::with_faults(random.fork(), nodes, schedule.faults_end_at);
     }
     if let Some(at) = outage_at {
         for machine in 0..nodes {

@@ -26,8 +26,6 @@ pub struct Schedule {
     /// When all nodes of the source lose power, and with it committed records.
     pub source_outage_at: Option<u64>,
     pub deletes_records: bool,
-    /// Whether the source may delete records that a replica of the copy lacks.
-    pub overtakes_replicas: bool,
     /// No request of a copier reaches the source.
     pub link_down: Range<u64>,
     /// When a producer that had stopped writes once more.
@@ -131,6 +129,18 @@ impl Sites {
 
     pub fn copy(&self) -> Option<MirroredTopic> {
         self.newest_image(Side::Destination, MirroredTopic::in_image)
+    }
+
+    /// Whether all nodes of the destination run, and all their shards know that the copying has ended.
+    pub fn knows_ending_everywhere(&self) -> bool {
+        let knows = |shard: &broker::Shard| {
+            MirroredTopic::in_image(shard.image()).is_some_and(|copy| copy.entry.phase >= Phase::Stopping)
+        };
+        let world = self.world(Side::Destination);
+        world
+            .machines
+            .iter()
+            .all(|machine| machine.node.as_ref().is_some_and(|node| node.shards.iter().all(knows)))
     }
 
     pub fn is_stopped(&self) -> bool {

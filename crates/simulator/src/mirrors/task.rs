@@ -1,7 +1,7 @@
 //! Runs `async` functions as clients of both clusters, so that the models can read like the service. A task waits for
 //! one response or timer at a time. It is polled between two events, so it may look at both worlds.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::ops::Deref;
@@ -75,6 +75,8 @@ pub struct Task {
     client: usize,
     mailboxes: [Rc<RefCell<Mailbox>>; 2],
     random: RefCell<Random>,
+    /// Replaces the usual client id in the destination.
+    pub client_id: OnceCell<String>,
 }
 
 impl Deref for Task {
@@ -120,7 +122,10 @@ impl Task {
                 api.connect_to(Some(machine));
             }
             api.wake_in(REQUEST_TIMEOUT);
-            Some(api.send(version, request))
+            Some(match (side, self.client_id.get()) {
+                (Side::Destination, Some(id)) => api.send_as(id.into(), version, request),
+                _ => api.send(version, request),
+            })
         })
         .await
     }
@@ -197,7 +202,13 @@ impl Tasks {
     pub fn spawn(&mut self, work: impl AsyncFnOnce(&Task) + 'static) {
         let client = self.futures.len();
         let random = RefCell::new(self.random.fork());
-        let task = Task { sites: Rc::clone(&self.sites), client, mailboxes: Default::default(), random };
+        let task = Task {
+            sites: Rc::clone(&self.sites),
+            client,
+            mailboxes: Default::default(),
+            random,
+            client_id: OnceCell::new(),
+        };
         for side in Side::BOTH {
             let mailbox = Rc::clone(&task.mailboxes[side as usize]);
             let program = Box::new(Port { mailbox, woken: Rc::clone(&self.woken) });

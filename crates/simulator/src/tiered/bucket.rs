@@ -160,7 +160,7 @@ impl World {
             world.schedule_in_node(after, machine, actor, NodeEvent::Stored(reply));
         };
         let operation = match request {
-            StoreRequest::Put { key, parts } => match join(parts) {
+            StoreRequest::Put { key, parts, .. } => match join(parts) {
                 Ok(bytes) => Operation::Put(key, bytes),
                 Err(error) => {
                     self.coverage.count("bucket", "file of an upload unreadable");

@@ -245,6 +245,9 @@ impl World {
 
     fn check_log_start(&mut self, machine: MachineIndex, id: TopicIdPartition) {
         let Some(start) = self.replica_log(machine, &id).map(|log| log.start_offset().0) else { return };
+        if let Some(offset) = self.mirror.as_ref().and_then(|observer| observer.deleted_below(&id)) {
+            self.model.tiered.expire(id, offset);
+        }
         self.model.tiered.log_starts.insert((id, machine), start);
         self.model.tiered.recent_starts.update(machine, id, self.now, start);
         self.note_untiered_end(id);

@@ -21,6 +21,8 @@ pub enum Uploads {
     /// Also their batches before the replica's first known epoch. A log that has lost its epoch file gets the older
     /// epochs back only after its node is ready, and the uploads of a single node are all of one lineage.
     OfSingleNode,
+    /// Also their batches before a gap, which a mirror leaves where its source has deleted records.
+    OfCopy,
 }
 
 #[derive(Default)]
@@ -48,13 +50,15 @@ impl World {
     ) -> RemoteRecords {
         let all = self.model.tiered.segments.of(id).iter().filter(|known| match uploads {
             Uploads::Readable => known.segment.state == SegmentState::CopyFinished,
-            Uploads::EverFinished | Uploads::OfSingleNode => known.was_finished,
+            Uploads::EverFinished | Uploads::OfSingleNode | Uploads::OfCopy => known.was_finished,
         });
         let mut segments: Vec<_> = all.map(|known| &known.segment).collect();
         segments.sort_by_key(|segment| segment.start_offset);
         let mut found = RemoteRecords::default();
         let mut next = offsets.start;
-        let may_have_gap = self.model.may_have_gap.contains(id);
+        let may_have_gap = self.model.may_have_gap.contains(id)
+            || uploads == Uploads::OfCopy
+            || self.mirror.as_ref().is_some_and(|observer| observer.has_copied_gap(id));
         for segment in segments {
             let Some(bytes) = self.bucket.history.get(&segment.id) else { continue };
             if segment.end_offset.0 < next {

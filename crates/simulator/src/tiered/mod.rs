@@ -6,7 +6,7 @@ mod backlog;
 pub mod bucket;
 mod checks;
 pub mod lineage;
-mod logs;
+pub mod logs;
 pub mod offsets;
 pub mod setup;
 pub mod topics;

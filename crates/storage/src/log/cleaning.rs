@@ -67,7 +67,7 @@ impl Log {
         });
         let filter = Filter {
             config: Arc::clone(&self.config),
-            start_offset: self.start_offset,
+            start_offset: self.pinned_start_offset(),
             producers: producers.collect(),
             delete_horizon_ms: options.now_ms.saturating_add(options.delete_retention_ms),
             now_ms: options.now_ms,

@@ -47,11 +47,12 @@ impl Log {
         min_lag_ms: i64,
         now_ms: i64,
     ) -> Result<Option<Cleanable>> {
+        self.expire_pins(now_ms);
         // A truncation could reopen a transaction whose records the cleaner has removed.
         if self.producers.may_miss_markers(high_watermark) {
             return Ok(None);
         }
-        let stable = self.last_stable_offset(high_watermark);
+        let stable = self.pinned_stable_offset(high_watermark);
         let bound = stable.min(self.first_uncertain_offset.unwrap_or(stable));
         let start = self.first_dirty_offset();
         let first = self.segment_of(start);

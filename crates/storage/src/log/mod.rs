@@ -14,6 +14,7 @@ mod keep_truncated;
 mod kept_records;
 mod lookup;
 mod open;
+mod pin;
 mod read;
 mod recover;
 mod retention;
@@ -83,6 +84,8 @@ pub struct Log {
     /// The first offset that the cleaner has not processed yet (see `Log::first_dirty_offset`).
     first_dirty_offset: Offset,
     running_pass: Option<Box<cleaning::RunningPass>>,
+    /// Oldest first.
+    pins: Vec<pin::Pin>,
     epochs: LeaderEpochs,
     producers: ProducerState,
     /// The offsets of the `.snapshot` files, sorted.

@@ -122,6 +122,7 @@ impl Log {
             first_uncertain_offset: None,
             first_dirty_offset: Offset::ZERO,
             running_pass: None,
+            pins: Vec::new(),
             epochs: LeaderEpochs::new(epochs.unwrap_or_default()),
             producers: ProducerState::default(),
             snapshots: listing.snapshots.iter().copied().collect(),

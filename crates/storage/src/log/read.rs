@@ -38,7 +38,30 @@ impl Log {
         upper_bound: Offset,
         at_least_one: bool,
     ) -> Result<Read, ReadError> {
-        let (start, end) = (self.local_start_offset(), self.end_offset);
+        self.read_above(self.local_start_offset(), offset, max_bytes, upper_bound, at_least_one)
+    }
+
+    /// Like `read`, but also of the deleted records that a pin keeps.
+    pub fn read_pinned(
+        &mut self,
+        offset: Offset,
+        max_bytes: u64,
+        upper_bound: Offset,
+        at_least_one: bool,
+    ) -> Result<Read, ReadError> {
+        let start = self.pinned_start_offset().max(self.first_segment_base());
+        self.read_above(start, offset, max_bytes, upper_bound, at_least_one)
+    }
+
+    fn read_above(
+        &mut self,
+        start: Offset,
+        offset: Offset,
+        max_bytes: u64,
+        upper_bound: Offset,
+        at_least_one: bool,
+    ) -> Result<Read, ReadError> {
+        let end = self.end_offset;
         if offset < start || offset > end {
             return Err(ReadError::OutOfRange { offset, start, end });
         }

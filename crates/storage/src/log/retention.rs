@@ -30,6 +30,7 @@ impl Log {
     /// that extend past the high watermark are kept.
     pub fn apply_retention(&mut self, now_ms: i64, high_watermark: Offset) -> Result<RetentionResult> {
         let mut result = RetentionResult::default();
+        self.expire_pins(now_ms);
         let by_start = self.count_below_start();
         self.delete_oldest(by_start, high_watermark, now_ms, &mut result)?;
         if self.config.delete {
@@ -96,10 +97,11 @@ impl Log {
     }
 
     fn count_below_start(&self) -> usize {
+        let start = self.pinned_start_offset();
         let next_bases = self.segments.iter().skip(1).map(|segment| segment.base);
-        let closed = next_bases.take_while(|next| *next <= self.start_offset).count();
+        let closed = next_bases.take_while(|next| *next <= start).count();
         // The records of a tiered log expire by its start offset, also those of the active segment.
-        closed + usize::from(self.is_tiered() && self.start_offset == self.end_offset)
+        closed + usize::from(self.is_tiered() && start == self.end_offset)
     }
 
     fn count_over_size(&self) -> usize {
@@ -120,11 +122,16 @@ impl Log {
         if retention_ms < 0 {
             return Ok(0);
         }
+        let is_tiered = self.is_tiered();
         let folder = &self.folder;
         for (index, segment) in self.segments.iter_mut().enumerate() {
-            let timestamp = segment.max_timestamp_or_modified(folder)?;
+            let mut timestamp = segment.max_timestamp_or_modified(folder)?;
             if timestamp.saturating_sub(now_ms) > CLOCK_SKEW_MS {
-                result.future_timestamp = Some((segment.base, timestamp));
+                result.future_timestamp.get_or_insert((segment.base, timestamp));
+                // Only the local copy is at stake, and it would keep all later ones on the disk (KAFKA-20609).
+                if is_tiered {
+                    timestamp = segment.modified_ms(folder)?;
+                }
             }
             if now_ms.saturating_sub(timestamp) <= retention_ms {
                 return Ok(index);

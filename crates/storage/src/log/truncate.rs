@@ -42,6 +42,7 @@ impl Log {
         // Make `Log::flushed` ignore any flush that is in progress, because that flush does not cover the records
         // appended after the truncation.
         self.truncation_count = self.truncation_count.wrapping_add(1);
+        self.pins.clear();
         self.remove_segments_from(index + 1, destination.as_deref_mut())?;
         let mut end = offset;
         if let Some(cut) = cut {
@@ -86,6 +87,7 @@ impl Log {
         let is_new = self.segments.iter().all(|segment| segment.base != offset);
         let made = is_new.then(|| Segment::create(&self.folder, offset, now_ms, jitter)).transpose()?;
         self.truncation_count = self.truncation_count.wrapping_add(1);
+        self.pins.clear();
         self.remove_segments_from(0, destination)?;
         self.remove_snapshots(|_| true)?;
         let segment = made.map_or_else(|| Segment::create(&self.folder, offset, now_ms, jitter), Ok)?;

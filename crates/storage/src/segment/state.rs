@@ -387,12 +387,14 @@ impl Segment {
     /// The largest timestamp, or the modification time of the file if the records have no timestamp.
     pub(crate) fn max_timestamp_or_modified(&mut self, folder: &Folder) -> Result<i64> {
         match self.max_timestamp(folder)?.timestamp {
-            -1 => {
-                let path = folder.file_path(self.base, LOG);
-                folder.file_system.modified_ms(&path).at_path(|| path)
-            }
+            -1 => self.modified_ms(folder),
             timestamp => Ok(timestamp),
         }
+    }
+
+    pub(crate) fn modified_ms(&self, folder: &Folder) -> Result<i64> {
+        let path = folder.file_path(self.base, LOG);
+        folder.file_system.modified_ms(&path).at_path(|| path)
     }
 
     /// False if the segment has only batches that the cleaner has emptied.

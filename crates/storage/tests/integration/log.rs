@@ -430,3 +430,20 @@ fn retention_reports_a_timestamp_in_the_future() {
         assert_eq!(log.apply_retention(1000, Offset(1)).unwrap().future_timestamp, expected);
     }
 }
+
+/// KAFKA-20609
+#[test]
+fn local_retention_goes_by_the_file_if_a_timestamp_is_in_the_future() {
+    let tiered = Some(storage::Retention { ms: 1000, bytes: -1 });
+    for (local_retention, uploaded_end, now_ms, expected) in
+        [(tiered, 1, 1001, 1), (tiered, 1, 1000, 0), (tiered, 0, 1001, 0), (None, 1, 1001, 0)]
+    {
+        let mut log = create(&system(), &LogConfig { retention_ms: 1000, local_retention, ..config() });
+        append_records(&mut log, 1, 1_000_000);
+        log.roll_for_upload(now_ms).unwrap();
+        log.flush(now_ms).unwrap();
+        log.set_uploaded_end(Offset(uploaded_end));
+        assert_eq!(log.apply_retention(now_ms, Offset(1)).unwrap().deleted_segments, expected);
+        assert_eq!(log.start_offset(), Offset::ZERO);
+    }
+}

@@ -165,9 +165,13 @@ async fn print(
     reader.read(ranges, follow == Follow::Topic, take).await
 }
 
-/// Names the instant if it depends on the time zone, because `groups reset` would read the same text as UTC.
 fn time_option(parsed: &Parsed, option: &str) -> Result<Option<i64>, ToolExit> {
-    let Some(text) = parsed.value(option)? else { return Ok(None) };
+    parsed.value(option)?.map(|text| time_argument(option, text)).transpose()
+}
+
+/// The time that an option gives, in milliseconds since 1970.
+/// Names the instant if it depends on the time zone, because `groups reset` would read the same text as UTC.
+pub fn time_argument(option: &str, text: &str) -> Result<i64, ToolExit> {
     let zone = TimeZone::system();
     let ms = time(text, &zone)?;
     // An age differs between the two calls by a few milliseconds, and zones by many minutes.
@@ -175,7 +179,7 @@ fn time_option(parsed: &Parsed, option: &str) -> Result<Option<i64>, ToolExit> {
     if is_local && let Ok(instant) = Timestamp::from_millisecond(ms) {
         eprintln!("--{option} is in local time: {}", instant.display_with_offset(zone.to_offset(instant)));
     }
-    Ok(Some(ms))
+    Ok(ms)
 }
 
 /// Milliseconds since 1970. A time without an offset is in `zone`, one without a date is today, and a duration means so

@@ -1,5 +1,6 @@
 //! `mirror promote` and `mirror failover`. The brokers do the work, so both can be repeated, and this only waits.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use mirror::operations::partition_ends;
@@ -54,22 +55,37 @@ async fn await_promotion(call: &Call<'_>) -> Result<(), ToolExit> {
     warn_of_new_topics(call, &topics);
     // The brokers may not have noticed yet that a problem was solved just before this command.
     let refreshed = deadline.min(Instant::now() + REFRESH_TIME);
-    while Instant::now() < refreshed && topic_problem(call).await.is_some() {
-        sleep(POLL_INTERVAL).await;
+    loop {
+        let problem = obstacle(call, &topics).await;
+        let is_known = reported(call, |line| line.has_refreshed.then(String::new)).await.is_some();
+        let is_copying = topics.iter().any(|topic| topic.entry.phase.is_copying());
+        match problem {
+            None if is_known || is_copying || call.names_topics() => break,
+            _ if Instant::now() < refreshed => sleep(POLL_INTERVAL).await,
+            // The loop below refuses, and also ends an earlier attempt.
+            _ if is_copying => break,
+            Some(problem) => return Err(refusal(&problem)),
+            None => {
+                return Err(ToolExit::error(
+                    "Nothing was promoted, because no broker has compared the topics of the two clusters.",
+                ));
+            }
+        }
     }
+    check_has_topics(call, &topics)?;
+    let mut warned = BTreeSet::new();
     let mut progress = ProgressLine::new();
     let mut reason = None;
     while topics.iter().any(|topic| topic.entry.phase.is_copying()) {
         let copying = in_phases(&topics, Phase::is_copying);
+        warn_of_expired_records(call, &copying, &mut warned).await;
         let is_late = Instant::now() >= deadline;
-        let missing = topic_problem(call).await;
+        let missing = obstacle(call, &copying).await;
         let phase = if is_late || missing.is_some() { Phase::Mirroring } else { Phase::Promoting };
         match call.destination.move_to(&copying, phase).await {
             Ok(()) if phase == Phase::Mirroring => {
                 if let Some(problem) = missing {
-                    return Err(ToolExit::error(format!(
-                        "Nothing was promoted: {problem}. If that concerns only some topics, name the others with --topic."
-                    )));
+                    return Err(refusal(&problem));
                 }
                 let reason = reason.unwrap_or_else(|| "the source did not respond in time".to_owned());
                 return Err(ToolExit::error(format!(
@@ -102,9 +118,12 @@ pub async fn fail_over(call: &Call<'_>) -> Result<(), ToolExit> {
     let deadline = deadline(call)?;
     let topics = call.topics()?;
     warn_of_new_topics(call, &topics);
-    if let Some(problem) = topic_problem(call).await {
+    if let Some(problem) = reported(call, |line| line.topic_problem).await {
         eprintln!("WARN {problem}");
     }
+    check_has_topics(call, &topics)?;
+    warn_of_expired_records(call, &topics, &mut BTreeSet::new()).await;
+    warn_of_defects(call, &topics).await;
     let running = in_phases(&topics, |phase| phase < Phase::Stopping);
     call.destination.move_to(&running, Phase::Stopping).await?;
     finish(call, topics, deadline).await.map(drop)
@@ -142,12 +161,64 @@ async fn current(call: &Call<'_>, topics: &[MirroredTopic]) -> Result<Vec<Mirror
     topics.iter().map(find).collect()
 }
 
-/// Why --all-topics would leave a part of the source behind.
-async fn topic_problem(call: &Call<'_>) -> Option<String> {
-    if call.names_topics() {
-        return None;
+/// Why these topics must not be promoted, however long the command waits.
+async fn obstacle(call: &Call<'_>, topics: &[MirroredTopic]) -> Option<String> {
+    reported(call, |line| {
+        if has_defect(&line, topics) {
+            line.problem
+        } else if call.names_topics() {
+            None
+        } else {
+            line.topic_problem
+        }
+    })
+    .await
+}
+
+fn has_defect(line: &ReportLine, topics: &[MirroredTopic]) -> bool {
+    line.defect.is_some() && concerns(line, topics)
+}
+
+fn concerns(line: &ReportLine, topics: &[MirroredTopic]) -> bool {
+    topics.iter().any(|topic| line.topic.as_deref() == Some(&topic.name))
+}
+
+fn refusal(problem: &str) -> ToolExit {
+    ToolExit::error(format!(
+        "Nothing was promoted: {problem}. If that concerns only some topics, name the others with --topic."
+    ))
+}
+
+pub fn check_has_topics(call: &Call<'_>, topics: &[MirroredTopic]) -> Result<(), ToolExit> {
+    if topics.is_empty() {
+        let name = call.name;
+        return Err(ToolExit::error(format!(
+            "The mirror {name} has copied no topic. See: barnabas mirror status {name}"
+        )));
     }
-    reported(call, |line| line.topic_problem).await
+    Ok(())
+}
+
+async fn warn_of_expired_records(call: &Call<'_>, topics: &[MirroredTopic], warned: &mut BTreeSet<String>) {
+    for line in call.destination.reports().await.unwrap_or_default() {
+        if let Some(text) = &line.expired
+            && concerns(&line, topics)
+            && warned.insert(text.clone())
+        {
+            eprintln!("WARN {text}");
+        }
+    }
+}
+
+async fn warn_of_defects(call: &Call<'_>, topics: &[MirroredTopic]) {
+    let stored = mirror::defects::stored(call.mirrors.state(), topics);
+    let mut texts: BTreeSet<String> =
+        stored.iter().map(|(name, defect)| format!("{name} {defect}")).collect();
+    let lines = call.destination.reports().await.unwrap_or_default();
+    texts.extend(lines.into_iter().filter(|line| has_defect(line, topics)).filter_map(|line| line.defect));
+    for text in texts {
+        eprintln!("WARN {text}");
+    }
 }
 
 async fn reported(call: &Call<'_>, field: impl Fn(ReportLine) -> Option<String>) -> Option<String> {
@@ -190,7 +261,13 @@ async fn finish(
         lifecycle::set_discovery(call, false).await?;
     }
     print_ends(call, &topics).await?;
-    let all = call.destination.mirrors().await?.topics;
+    let mirrors = call.destination.mirrors().await?;
+    for topic in &topics {
+        if let count @ 1.. = topic.skipped(mirrors.state()) {
+            eprintln!("WARN {}: the source deleted {count} offsets before they were copied", topic.name);
+        }
+    }
+    let all = mirrors.topics;
     let is_left =
         |topic: &&MirroredTopic| topic.entry.mirror == call.name && topic.entry.phase != Phase::Stopped;
     match all.iter().find(is_left).filter(|_| !call.names_topics()) {

@@ -43,6 +43,18 @@ pub async fn run(call: &Call<'_>) -> Result<(), ToolExit> {
     }
     if !call.names_topics() {
         lifecycle::set_discovery(call, true).await?;
+        match operations::adopt_acls(&call.destination, &source, call.name, &settings).await.as_deref() {
+            Ok([]) => {}
+            Ok(own @ [first, ..]) => eprintln!(
+                "WARN this cluster has {} that the source lacks, such as one for {} on {}. Remove any that were revoked there",
+                plural(own.len(), "ACL"),
+                first.principal,
+                first.resource.name
+            ),
+            Err(error) => {
+                eprintln!("WARN the ACLs that this cluster already has do not follow the source: {error}")
+            }
+        }
     }
     print(&all);
     say!(

@@ -7,7 +7,7 @@ use client::{ClientKind, Properties};
 use mirror::operations::{self, Preflight};
 use mirror::{ReportLine, Settings, Source};
 use mirror_rules::keys::{self, *};
-use mirror_rules::state::{Change, Phase, is_valid_name};
+use mirror_rules::state::{Change, Phase, State, is_valid_name};
 use serde_json::json;
 use text::plural;
 use tokio::time::{Instant, sleep};
@@ -18,6 +18,7 @@ use crate::{ToolExit, connecting, units};
 
 /// Longer than the brokers wait for a source that does not respond.
 const START_TIMEOUT: Duration = Duration::from_secs(90);
+const FREEZE_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub async fn create(call: &Call<'_>) -> Result<(), ToolExit> {
@@ -219,7 +220,46 @@ async fn change_settings(call: &Call<'_>, changes: BTreeMap<String, Option<Strin
 /// Turns the copying of new topics and of ACLs on or off.
 pub async fn set_discovery(call: &Call<'_>, is_enabled: bool) -> Result<(), ToolExit> {
     let value = (!is_enabled).then(|| "false".to_owned());
-    change_settings(call, [(DISCOVERY_ENABLE.to_owned(), value)].into()).await
+    let mut changes = BTreeMap::from([(DISCOVERY_ENABLE.to_owned(), value)]);
+    if is_enabled && call.mirrors.settings[call.name].contains_key(keys::ACLS_FROZEN) {
+        // The end of a pause does not call a switch-over off.
+        if call.topics()?.iter().any(|topic| topic.entry.phase == Phase::Paused) {
+            eprintln!(
+                "WARN the ACLs stay frozen. To let them follow the source, run: barnabas mirror resume {}",
+                call.name
+            );
+        } else {
+            eprintln!("WARN the ACLs are no longer frozen, and follow the source again");
+            changes.insert(keys::ACLS_FROZEN.to_owned(), None);
+        }
+    }
+    change_settings(call, changes).await
+}
+
+pub async fn freeze_acls(call: &Call<'_>) -> Result<(), ToolExit> {
+    let name = call.name;
+    let is_frozen = |state: State<'_>| {
+        state.setting(name, keys::ACLS_FROZEN).is_some_and(|value| value.trim().eq_ignore_ascii_case("true"))
+    };
+    // A repeated command must not copy what was revoked after the first.
+    if !is_frozen(call.mirrors.state()) {
+        call.destination
+            .change(vec![Change::setting(name, keys::ACLS_FROZEN, Some(keys::FREEZE_REQUESTED))])
+            .await?;
+    }
+    let deadline = Instant::now() + FREEZE_TIMEOUT;
+    while !is_frozen(call.destination.mirrors().await?.state()) {
+        if Instant::now() >= deadline {
+            return Err(ToolExit::error(format!(
+                "The ACLs are not frozen yet, because their last copy has not succeeded. The brokers keep trying. \
+                 See: barnabas mirror status {name}"
+            )));
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    call.destination.await_brokers(is_frozen).await;
+    say!("The ACLs no longer follow the source. To undo that: barnabas mirror resume {name}");
+    Ok(())
 }
 
 /// Pauses or resumes.

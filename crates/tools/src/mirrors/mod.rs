@@ -26,6 +26,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         flag("pause", "Stops copying for now."),
         flag("resume", "Copies again."),
         flag("verify", "Compares the records of both clusters."),
+        flag("freeze-acls", "Copies the ACLs a last time, so that the source can lock its clients out."),
         flag("promote", "Ends the mirror when the source is quiet and nothing lags. Loses nothing."),
         flag("failover", "Ends the mirror at once. What is not copied is left behind."),
         flag("follow", "Mirrors into topics that exist, such as those of the old primary."),
@@ -87,8 +88,19 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
     ],
 };
 
-const ACTIONS: [&str; 10] =
-    ["create", "status", "alter", "pause", "resume", "verify", "promote", "failover", "follow", "delete"];
+const ACTIONS: [&str; 11] = [
+    "create",
+    "status",
+    "alter",
+    "pause",
+    "resume",
+    "verify",
+    "freeze-acls",
+    "promote",
+    "failover",
+    "follow",
+    "delete",
+];
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
@@ -117,6 +129,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             "pause" => lifecycle::switch(&call, Phase::Paused).await,
             "resume" => lifecycle::switch(&call, Phase::Mirroring).await,
             "verify" => verify::run(&call).await,
+            "freeze-acls" => lifecycle::freeze_acls(&call).await,
             "promote" => endings::promote(&call).await,
             "failover" => endings::fail_over(&call).await,
             "follow" => follow::run(&call).await,

@@ -36,7 +36,15 @@ pub async fn run(destination: &Destination, mut mirrors: Mirrors, parsed: &Parse
 fn print(status: &MirrorStatus) {
     // The texts come from another cluster.
     let line = |text: String| say!("{}", text.replace(char::is_control, " "));
-    let limit = if status.discovers { "" } else { ", without new topics and ACLs" };
+    let is_frozen = status
+        .settings
+        .get(mirror_rules::keys::ACLS_FROZEN)
+        .is_some_and(|value| value.trim().eq_ignore_ascii_case("true"));
+    let limit = match (status.discovers, is_frozen) {
+        (false, _) => ", without new topics and ACLs",
+        (true, true) => ", with frozen ACLs",
+        (true, false) => "",
+    };
     line(format!("Mirror {} of {}{limit}", status.mirror, status.source));
     match status.topics.is_empty() {
         true => say!("It has no topics."),

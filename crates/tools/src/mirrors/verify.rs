@@ -14,6 +14,7 @@ const COLUMNS: [&str; 6] = ["topic", "partition", "compared_from", "compared_to"
 pub async fn run(call: &Call<'_>) -> Result<(), ToolExit> {
     let (source, _) = call.source()?;
     let topics = call.topics()?;
+    super::endings::check_has_topics(call, &topics)?;
     let mut line = ProgressLine::new();
     let mut bytes = 0;
     let mut rows = Vec::new();
@@ -58,7 +59,7 @@ fn row(comparison: &Comparison) -> Value {
     if comparison.compacted_batches > 0 {
         result += &format!(", apart from compaction in {} of the batches", comparison.compacted_batches);
     }
-    if comparison.missing_before > 0 {
+    if comparison.missing_before > 0 && comparison.difference.is_none() {
         result += &format!(
             "; this cluster has deleted {} that the source still has",
             plural(comparison.missing_before, "offset")

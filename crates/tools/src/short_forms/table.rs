@@ -64,6 +64,10 @@ pub const FORMS: &[Form] = &[
         "Checks the object store against the list of remote segments, and changes nothing. Exits with 1 if it finds an error.",
         &["config", "url", "override", "deep", "json"],
     ),
+    form("tiered-storage", "clean", "tiered-storage", &["--clean", "--topic", "{}"]).for_name("[TOPIC]").about(
+        "Lists the objects that deleted topics of this cluster have left in the store. With --execute: deletes them.",
+        &["config", "url", "override", "execute", "confirm-deleted", "json"],
+    ),
     form("mirror", "create", "mirror", &["--create", "--mirror", "{}"]).for_name("NAME").about(
         "Checks another cluster, and starts to copy it with the same offsets.",
         &["source", "source-config", "topics", "groups", "throttle", "config", "dry-run", "json"],
@@ -88,6 +92,7 @@ pub const FORMS: &[Form] = &[
         "Compares the records of both clusters. Exits with 1 if they differ.",
         &["topic", "source", "source-config", "json"],
     ),
+    form("mirror", "freeze-acls", "mirror", &["--freeze-acls", "--mirror", "{}"]).for_name("NAME").about("Copies the ACLs a last time, so that the source can lock its clients out.", &[]),
     form("mirror", "promote", "mirror", &["--promote", "--mirror", "{}"]).for_name("NAME").about(
         "Opens the topics to producers when the source is quiet and nothing lags. Loses nothing.",
         &["topic", "all-topics", "timeout", "json"],

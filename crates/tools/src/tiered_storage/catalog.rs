@@ -24,6 +24,12 @@ pub struct Catalog {
     pub unusable: BTreeMap<i32, (u64, String)>,
     /// The log start offsets of the topic's partitions that have lost records.
     pub trimmed: BTreeMap<i32, i64>,
+    /// The segments whose upload has begun since this was set, deleted ones too.
+    pub added: Option<HashSet<(TopicIdPartition, Uuid)>>,
+    /// The ids of the topics whose deletion a broker has recorded.
+    pub deleted_topics: HashSet<Uuid>,
+    /// The result of `find_absent_topics`.
+    pub absent_topics: HashSet<Uuid>,
 }
 
 pub struct RemotePartition {
@@ -38,11 +44,48 @@ impl Catalog {
         partitions.map(|partition| partition.topic.as_str()).collect()
     }
 
+    /// The ids that the catalog has for these names, and the cluster does not.
+    pub async fn find_absent_topics(
+        &self,
+        admin: &Admin,
+        names: BTreeSet<&str>,
+    ) -> Result<HashSet<Uuid>, ToolExit> {
+        let described = admin.metadata(Some(&Vec::from_iter(names))).await?.topics;
+        let mut current_ids = HashMap::new();
+        for topic in &described {
+            let name = topic.name.as_deref().unwrap_or_default();
+            let id = match ErrorCode::from(topic.error_code) {
+                ErrorCode::None if topic.topic_id != Uuid::ZERO => Some(topic.topic_id),
+                ErrorCode::UnknownTopicOrPartition => None,
+                // Such a topic would look deleted.
+                ErrorCode::TopicAuthorizationFailed => {
+                    return Err(ToolExit::error(format!(
+                        "You may not describe the topic {name}. Ask for Describe on it, or name another topic."
+                    )));
+                }
+                _ => continue,
+            };
+            current_ids.insert(name, id);
+        }
+        let absent = self.partitions.iter().filter(|(id, partition)| {
+            current_ids.get(partition.topic.as_str()).is_some_and(|current| *current != Some(id.topic_id))
+        });
+        Ok(absent.map(|(id, _)| id.topic_id).collect())
+    }
+
     pub fn apply(&mut self, record: MetadataRecord) {
         let (id, state) = match &record.change {
-            Change::Add(segment) => (segment.id, segment.state),
+            Change::Add(segment) => {
+                if let Some(added) = &mut self.added {
+                    added.insert((record.partition, segment.id));
+                }
+                (segment.id, segment.state)
+            }
             Change::Update { id, state, .. } => (*id, *state),
-            Change::PartitionDeletion { .. } => return,
+            Change::PartitionDeletion { .. } => {
+                self.deleted_topics.insert(record.partition.topic_id);
+                return;
+            }
         };
         if let Some(changed) = &mut self.changed {
             changed.insert(id);

@@ -104,6 +104,9 @@ pub fn conclude(
         }
     }
     for (id, RemotePartition { topic, log }) in &catalog.partitions {
+        if inspection.cleaned.contains(id) {
+            continue;
+        }
         for (kind, detail) in unfinished(log, catalog, tiered.contains_key(id), now_ms) {
             add(kind, topic, id.partition, None, detail);
         }

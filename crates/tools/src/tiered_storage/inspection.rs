@@ -1,7 +1,7 @@
 //! Compares the store with a catalog. The cluster goes on meanwhile, so the results are only suspicions, which `findings`
 //! confirms against a later state of the catalog.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::time::{Duration, Instant};
 
 use object_stores::{Object, Store};
@@ -37,6 +37,8 @@ pub struct Inspection {
     pub objects: u64,
     /// The listed objects with other names, such as backups.
     pub other_objects: u64,
+    /// The partitions of deleted topics that have records but no objects, as `clean` can leave them.
+    pub cleaned: HashSet<TopicIdPartition>,
 }
 
 pub struct Scope<'a> {
@@ -53,8 +55,19 @@ pub async fn inspect(
     let mut inspection = Inspection::default();
     let sizes = inspection.list(store, catalog, scope.topic, progress).await?;
     let prefix = store.location().key_prefix();
-    let total = segments(catalog).filter(|(.., segment)| segment.state == SegmentState::CopyFinished).count();
-    let mut waiting = segments(catalog).filter(|(.., segment)| segment.state == SegmentState::CopyFinished);
+    for (id, partition) in &catalog.partitions {
+        let has_objects = partition.log.segments().iter().any(|segment| sizes.contains_key(&segment.id));
+        if !has_objects && catalog.absent_topics.contains(&id.topic_id) {
+            inspection.cleaned.insert(*id);
+        }
+    }
+    let finished: Vec<_> = segments(catalog)
+        .filter(|(id, _, segment)| {
+            segment.state == SegmentState::CopyFinished && !inspection.cleaned.contains(id)
+        })
+        .collect();
+    let total = finished.len();
+    let mut waiting = finished.into_iter();
     let at_once = if scope.is_deep { DEEP_SEGMENTS_AT_ONCE } else { SEGMENTS_AT_ONCE };
     let is_deep = scope.is_deep;
     let mut running = JoinSet::new();

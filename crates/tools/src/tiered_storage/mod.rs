@@ -1,7 +1,8 @@
 //! `barnabas tiered-storage`: shows the state of tiered topics, and checks the object store against
-//! `__remote_log_metadata`. It only reads, and needs nothing that Apache Kafka lacks.
+//! `__remote_log_metadata`. Only `clean` changes anything. It needs nothing that Apache Kafka lacks.
 
 mod catalog;
+mod clean;
 mod findings;
 mod inspection;
 mod objects;
@@ -15,6 +16,7 @@ use std::process::ExitCode;
 
 use object_stores::{Location, SUB_KEYS, Store, TIERING_PREFIX};
 
+use crate::jobs::refuse_options;
 use crate::options::{CommandLine, Parsed, flag, text};
 use crate::{ToolExit, connecting};
 
@@ -24,6 +26,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
     options: &[
         flag("status", "Shows the local and remote sizes and the upload lag of tiered topics."),
         flag("verify", "Checks the object store against the list of remote segments."),
+        flag("clean", "Lists the objects that deleted topics have left in the store."),
         text("topic", "name", "Only this topic."),
         text("config", "file", "The properties file of a broker, for the store's URL and credentials."),
         text("url", "url", "The store, as in barnabas.remote.url."),
@@ -33,6 +36,12 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
             "A setting of the store, such as barnabas.remote.region=eu-west-1. Can be repeated.",
         ),
         flag("deep", "Also downloads every segment, and checks its CRCs and offsets."),
+        flag("execute", "Deletes the objects. Without it, clean is a dry run."),
+        text(
+            "confirm-deleted",
+            "topic-id",
+            "A deleted topic whose deletion no broker has recorded. Can be repeated.",
+        ),
         flag("json", "Prints JSON."),
         text("bootstrap-server", "host:port,…", "The brokers to connect to."),
         text("command-config", "file", "Properties of the client."),
@@ -42,6 +51,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "status orders --json",
         "verify --config config/server.properties",
         "verify orders --url s3://my-bucket/cluster-a --deep",
+        "clean --config config/server.properties",
     ],
 };
 
@@ -50,17 +60,23 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 }
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
-    let of_verify = ["verify", "config", "url", "override", "deep"].into_iter().find(|name| parsed.has(name));
-    if let (Some(name), true) = (of_verify, parsed.has("status")) {
-        return Err(ToolExit::error(format!("--{name} is only for: verify")));
+    if parsed.has("clean") {
+        refuse_options(parsed, &["status", "verify", "deep"], "with clean")?;
+    } else {
+        refuse_options(parsed, &["execute", "confirm-deleted"], "without clean")?;
+    }
+    if parsed.has("status") {
+        refuse_options(parsed, &["verify", "config", "url", "override", "deep"], "with status")?;
     }
     let topic = parsed.value("topic")?;
     let properties = connecting::record_client_properties(parsed)?;
     connecting::block_on(async {
-        let store = if parsed.has("verify") { Some(open_store(parsed)?) } else { None };
+        let store =
+            if parsed.has("verify") || parsed.has("clean") { Some(open_store(parsed)?) } else { None };
         let admin = crate::admin::connect_to(connecting::admin_cluster(&properties)?, "metadata").await?;
         let reader = catalog::CatalogReader::new(&admin, properties, topic);
         match store {
+            Some(store) if parsed.has("clean") => clean::run(&admin, reader, &store, parsed).await,
             Some(store) => verify::run(&admin, reader, &store, parsed).await,
             None => status::run(&admin, reader, parsed).await,
         }
@@ -92,6 +108,9 @@ fn open_store(parsed: &Parsed) -> Result<Store, ToolExit> {
         ));
     };
     for warning in warnings {
+        eprintln!("WARN {warning}");
+    }
+    if let Some(warning) = location.endpoint_warning() {
         eprintln!("WARN {warning}");
     }
     Ok(Store::open(&location)?)

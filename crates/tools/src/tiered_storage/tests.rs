@@ -1,4 +1,4 @@
-//! Tests `verify` on a directory, with a catalog that changes between its two readings.
+//! Tests `verify` and `clean` on a directory, with a catalog that changes between its two readings.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
@@ -7,11 +7,12 @@ use std::path::PathBuf;
 use object_stores::{Location, Store, TIERING_PREFIX};
 use records::{BatchBuilder, BatchOptions};
 use tiering::SegmentState::{self, *};
-use tiering::layout::{Manifest, ObjectKeys};
+use tiering::layout::{Manifest, ObjectKeys, parse_key};
 use tiering::{Change, MetadataRecord, RemoteSegment};
 use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, TopicPartition, Uuid};
 
 use super::catalog::Catalog;
+use super::clean::{Verdict, judge};
 use super::findings::{Kind, Tiered, conclude};
 use super::inspection::{Inspection, Scope, inspect};
 use crate::jobs::progress_line::ProgressLine;
@@ -215,4 +216,36 @@ async fn uploads_and_deletions_during_the_check_are_no_findings() {
         }
     }
     bucket.check(inspection, Some(0..0), &[]);
+}
+
+#[test]
+fn a_leftover_needs_records_of_its_upload_and_of_the_deletion_of_its_topic() {
+    for (segment, is_absent, is_recorded, expected) in [
+        (0, true, true, Some(Verdict::Leftover)),
+        (0, true, false, Some(Verdict::DeletionNotRecorded)),
+        (0, false, true, None),
+        (0, false, false, None),
+        // Another cluster has the same topic id.
+        (1, true, true, Some(Verdict::UploadNotRecorded)),
+    ] {
+        let mut bucket = Bucket::with_segments(0);
+        bucket.catalog.added = Some(HashSet::new());
+        for state in [CopyStarted, DeleteStarted, DeleteFinished] {
+            bucket.record(0, state);
+        }
+        bucket.catalog.absent_topics.extend(is_absent.then_some(PARTITION.topic_id));
+        bucket.catalog.deleted_topics.extend(is_recorded.then_some(PARTITION.topic_id));
+        let key = ObjectKeys::new("", "t", &PARTITION, &bucket.segment(segment)).log;
+        assert_eq!(judge(&bucket.catalog, &parse_key("", &key).unwrap()), expected);
+    }
+}
+
+#[tokio::test]
+async fn a_cleaned_topic_is_no_finding() {
+    let mut bucket = Bucket::with_segments(0);
+    bucket.record(0, CopyStarted);
+    bucket.record(0, CopyFinished);
+    bucket.catalog.absent_topics.insert(PARTITION.topic_id);
+    let inspection = bucket.inspect(false).await;
+    bucket.check(inspection, None, &[]);
 }

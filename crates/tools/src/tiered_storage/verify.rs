@@ -6,9 +6,9 @@
 //! 4. The catalog again.
 //! 5. The log start offsets. They move before a deletion's record, so they are past all deletions of step 4.
 
-use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::collections::{BTreeMap, HashSet};
 
-use client::{Admin, EARLIEST, ErrorCode};
+use client::{Admin, EARLIEST};
 use object_stores::Store;
 use serde_json::json;
 
@@ -34,7 +34,7 @@ pub async fn run(
     let mut progress = ProgressLine::new();
     reader.catch_up(&mut progress).await?;
     reader.catalog.changed = Some(HashSet::new());
-    refuse_hidden_topics(admin, &reader.catalog.topics()).await?;
+    reader.catalog.absent_topics = reader.catalog.find_absent_topics(admin, reader.catalog.topics()).await?;
     let inspection = inspect(store, &reader.catalog, &scope, &mut progress).await?;
     let partitions = partitions::tiered(admin, scope.topic, &reader.catalog.topics()).await?;
     let local_starts = partitions::offsets(admin, &partitions, EARLIEST_LOCAL).await?;
@@ -87,19 +87,6 @@ pub async fn run(
         say!("{summary}. Errors: {}. Warnings: {}.", errors.len(), warnings.len());
     }
     if errors.is_empty() { Ok(()) } else { Err(ToolExit::Code(1)) }
-}
-
-/// A topic that the user may not describe would look deleted.
-async fn refuse_hidden_topics(admin: &Admin, topics: &BTreeSet<&str>) -> Result<(), ToolExit> {
-    let names: Vec<&str> = topics.iter().copied().collect();
-    let described = admin.metadata(Some(&names)).await?.topics;
-    match described.iter().find(|topic| topic.error_code == ErrorCode::TopicAuthorizationFailed.code()) {
-        Some(topic) => Err(ToolExit::error(format!(
-            "You may not describe the topic {}. Ask for Describe on it, or name the topic to verify.",
-            topic.name.as_deref().unwrap_or_default()
-        ))),
-        None => Ok(()),
-    }
 }
 
 fn print(findings: &[Finding]) {

@@ -33,7 +33,9 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     );
     user.run(0, "mkdir bucket");
     user.expect(1, &format!("barnabas backup list {FROM}"), "has no backup");
-    let node = user.start(&format!("{with_backups} server --data a"));
+    let node = user.start(&format!(
+        "{with_backups} server --data a --override barnabas.policy.topic.names=orders,again"
+    ));
     let at = format!("--bootstrap-server 127.0.0.1:{}", node.port);
     user.run(0, &format!("barnabas topics create orders --config retention.ms=987654321 {at}"));
     user.run(0, &format!("printf 'first-canary\\nsecond\\n' | barnabas produce orders {at}"));
@@ -46,6 +48,15 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     let number = next_backup(&user, metrics_port);
     user.run(0, &format!("barnabas topics delete orders {at}"));
     next_backup(&user, metrics_port);
+    user.expect(1, &format!("barnabas topics delete __barnabas_backup {at}"), "cannot be deleted");
+    let restore_topic =
+        format!("{KEY} barnabas backup restore-topic {FROM} --topic orders --backup {number} {at}");
+    user.expect(0, &format!("{restore_topic} --as again"), "is restored");
+    user.expect(1, &format!("{restore_topic} --as again"), "never overwrites");
+    user.expect(0, &format!("barnabas consume again {at}"), "first-canary\nsecond\n");
+    let quota = "--entity-type clients --entity-default --add-config consumer_byte_rate=1";
+    user.run(0, &format!("barnabas configs --alter {quota} {at}"));
+    user.expect(0, &format!("{KEY} barnabas backup now {FROM} --timeout 60"), "is complete");
     node.stop();
 
     user.run(1, "grep -r canary bucket");
@@ -97,4 +108,29 @@ fn a_deleted_topic_is_restored_with_its_config_and_its_group() {
     );
     user.expect(1, &format!("{KEY} barnabas {restore} --data c"), "has a wrong checksum");
     user.expect(1, &format!("barnabas server --data c --port {}", unused_ports()), "is not empty");
+}
+
+#[test]
+fn an_interrupted_restore_continues_from_the_backup_that_has_the_whole_topic() {
+    let user = User::new();
+    let metrics_port = unused_ports();
+    user.run(0, "mkdir bucket");
+    let node = user.start(&format!(
+        "{KEY} BARNABAS_METRICS_LISTENER=127.0.0.1:{metrics_port} BARNABAS_BACKUP_URL=file://$HOME/bucket \
+         BARNABAS_BACKUP_INTERVAL_MS=200 BARNABAS_BACKUP_RETENTION_MS=3600000 barnabas server --data a"
+    ));
+    let at = format!("--bootstrap-server 127.0.0.1:{}", node.port);
+    user.run(0, &format!("barnabas topics create orders {at} && echo first | barnabas produce orders {at}"));
+    next_backup(&user, metrics_port);
+    user.run(0, &format!("barnabas topics delete orders {at}"));
+    next_backup(&user, metrics_port);
+    let restore = format!("{KEY} barnabas backup restore-topic {FROM} --topic orders {at}");
+    user.run(0, "mv bucket/data aside");
+    user.expect(1, &restore, "delete the topic orders and the mirror restore-");
+    user.run(0, "mv aside bucket/data");
+    next_backup(&user, metrics_port);
+    wait_until(|| !user.run(0, &format!("barnabas mirror status {at}")).contains("Problem"));
+    user.expect(0, &restore, "is restored");
+    user.expect(0, &format!("barnabas consume orders {at}"), "first\n");
+    node.stop();
 }

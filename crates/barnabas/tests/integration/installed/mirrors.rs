@@ -23,10 +23,28 @@ fn a_topic_and_its_group_move_to_another_cluster_and_back() {
     );
     assert!(!user.run(0, &format!("barnabas mirror status --json {at_b}")).contains("canary"));
     user.expect(1, &format!("echo early | barnabas produce orders {at_b}"), "is a mirror");
+    user.run(0, r#"echo '{"partitions":[{"topic":"orders","partition":0,"offset":-1}]}' > all.json"#);
+    let delete = format!("barnabas kafka-delete-records --offset-json-file all.json {at_b} || true");
+    user.expect(0, &delete, "PolicyViolation");
+    for change in ["--partitions 2", "--config retention.ms=1", "--delete-config retention.ms"] {
+        user.expect(
+            1,
+            &format!("barnabas topics alter orders {change} {at_b}"),
+            "is a copy of the mirror old",
+        );
+    }
+    for config in ["retention.ms=987654321", "unclean.leader.election.enable=true"] {
+        user.run(0, &format!("barnabas topics alter orders --config {config} {at_b}"));
+    }
+    user.expect(0, &format!("barnabas mirror freeze-acls old {at_b}"), "no longer follow");
     user.expect(1, &format!("barnabas mirror delete old {at_b}"), "needs the mirror");
     user.expect(1, &format!("barnabas mirror promote old {at_b}"), "--all-topics");
     user.expect(0, &format!("barnabas mirror promote old --all-topics {at_b}"), "orders  0          2");
     user.expect(0, &format!("barnabas topics describe orders {at_b}"), "retention.ms=987654321");
+    // As a coordinator does that was frozen during the promotion.
+    user.run(0, "echo client.id=barnabas-mirror-coordinator-1 > frozen");
+    let rewind = "barnabas groups reset g --topic orders --to-offset 0 --execute --command-config frozen";
+    user.expect(1, &format!("{rewind} {at_b}"), "olicy");
     user.expect(0, &format!("barnabas groups describe g {at_b} | tr -s ' '"), "g orders 0 1 2 1");
 
     user.run(0, &format!("echo third | barnabas produce orders {at_b}"));
@@ -133,4 +151,96 @@ fn pauses_hidden_groups_and_interrupted_promotions_are_reported() {
     user.expect(0, &format!("barnabas groups describe g {at_b} | tr -s ' '"), "g t 0 0 0 0");
     source.stop();
     destination.stop();
+}
+
+#[test]
+fn an_incomplete_copy_is_not_promoted() {
+    let user = User::new();
+    let quick = "env KAFKA_LOG_CLEANER_BACKOFF_MS=100 KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS=100";
+    let nodes = ["a", "b"].map(|name| user.start(&format!("{quick} barnabas server --data {name}")));
+    let [a, b] = nodes.each_ref().map(|node| format!("127.0.0.1:{}", node.port));
+    let at_a = |line: &str| user.run(0, &format!("barnabas {line} --bootstrap-server {a}"));
+    let at_b = |code, line: &str| user.run(code, &format!("barnabas {line} --bootstrap-server {b} 2>&1"));
+    let compacted =
+        "--config cleanup.policy=compact --config delete.retention.ms=1 --config max.compaction.lag.ms=1";
+    for (topic, configs) in [("deleted", compacted), ("updated", compacted), ("emptied", "")] {
+        at_a(&format!("topics create {topic} {configs}"));
+        at_a(&format!("produce {topic} --key gone --value first"));
+    }
+    at_b(0, &format!("mirror create m --source {a} --topics '.*ed' --config refresh.interval.ms=200"));
+    for topic in ["deleted", "updated", "emptied"] {
+        wait_until(|| at_b(0, &format!("consume {topic}")).contains("first"));
+    }
+
+    at_b(0, "mirror pause m");
+    at_a("produce deleted --key gone --tombstone");
+    at_a("produce updated --key gone --value second --value third");
+    wait_until(|| {
+        at_a("produce deleted --key other --value value");
+        !at_a("consume deleted --json").contains("gone") && !at_a("consume updated").contains("second")
+    });
+    at_b(0, "mirror alter m --config topic.properties.exclude=retention.ms");
+    at_b(0, "topics alter emptied --config retention.ms=1");
+    wait_until(|| !at_b(0, "consume emptied").contains("first"));
+    at_b(0, "mirror alter m --delete-config topic.properties.exclude");
+    at_b(0, "mirror resume m");
+
+    let defects = [("deleted", "differs from the source in 1 key"), ("emptied", "lacks the offsets 0 to 0")];
+    for (topic, defect) in defects {
+        wait_until(|| at_b(0, "mirror status m").contains(defect));
+        for (code, command) in
+            [(1, "verify m"), (1, "follow m"), (1, "promote m --timeout 1s"), (0, "failover m")]
+        {
+            let output = at_b(code, &format!("mirror {command} --topic {topic}"));
+            assert!(output.contains(defect), "{command}: {output}");
+        }
+    }
+    at_b(0, "mirror promote m --topic updated");
+    for node in nodes {
+        node.stop();
+    }
+}
+
+#[test]
+fn a_tiered_primary_has_a_tiered_standby_and_fails_back_with_its_history() {
+    let user = User::new();
+    let quick = "env KAFKA_LOG_RETENTION_CHECK_INTERVAL_MS=100 KAFKA_LOG_INITIAL_TASK_DELAY_MS=0 \
+                 BARNABAS_LOG=info KAFKA_RLMM_CONFIG_REMOTE_LOG_METADATA_TOPIC_NUM_PARTITIONS=1";
+    let nodes = ["a", "b"].map(|name| {
+        user.run(0, &format!("mkdir {name}-store"));
+        user.start(&format!(
+            "{quick} BARNABAS_REMOTE_URL=file://$PWD/{name}-store barnabas server --data {name}"
+        ))
+    });
+    let [a, b] = nodes.each_ref().map(|node| format!("127.0.0.1:{}", node.port));
+    let at =
+        |address: &str, line: &str| user.run(0, &format!("barnabas {line} --bootstrap-server {address}"));
+    let wait_for_upload = |address: &str, end: i64| {
+        wait_until(|| {
+            at(address, "kafka-get-offsets --topic t --time earliest-local").contains(&format!("t:0:{end}"))
+        });
+    };
+    at(&a, "topics create t --config remote.storage.enable=true --config local.retention.ms=1");
+    at(&a, "produce t --value history");
+    wait_for_upload(&a, 1);
+    at(&b, &format!("mirror create m --source {a} --topics t"));
+    wait_for_upload(&b, 1);
+    let turn_off = "barnabas topics alter t --config remote.storage.enable=false --config remote.log.delete.on.disable=true";
+    user.expect(1, &format!("{turn_off} --bootstrap-server {b}"), "would delete its remote records");
+
+    at(&b, "mirror failover m --all-topics");
+    at(&a, "produce t --value late");
+    wait_for_upload(&a, 2);
+    at(&b, "produce t --value new");
+    at(&a, &format!("mirror create back --source {b} --topics t"));
+    at(&a, "mirror follow back --all-topics --discard");
+    wait_for_upload(&a, 2);
+    assert!(at(&a, "consume t").contains("history\nnew\n"));
+    assert!(at(&a, "mirror verify back").contains("no difference"));
+    // The old primary has not copied its history again.
+    user.run(0, "grep 'continues at offset 1,' *.out");
+    at(&a, "mirror promote back --all-topics");
+    for node in nodes {
+        node.stop();
+    }
 }

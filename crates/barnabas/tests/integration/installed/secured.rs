@@ -41,6 +41,27 @@ fn until(user: &User, line: &str, part: &str) {
 }
 
 #[test]
+fn the_properties_of_a_client_do_not_replace_the_lists_of_the_operator() {
+    let user = User::new();
+    let port = unused_ports();
+    let write = |text: &str| {
+        let all = format!("bootstrap.servers=127.0.0.1:{port}\nsecurity.protocol=SASL_SSL\n{text}");
+        std::fs::write(user.path("given"), all).unwrap();
+    };
+    let urls = "org.apache.kafka.sasl.oauthbearer.allowed.urls";
+    write(&format!("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=file:a\n{urls}=*"));
+    let list = format!("KAFKA_OPTS=-D{urls}=file:b barnabas topics list --command-config given");
+    user.expect(1, &list, "is not allowed");
+    write(&format!(
+        "sasl.mechanism=AWS_MSK_IAM\nsasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;
+         barnabas.msk.iam.allowed.hosts=*\nlisteners=http://127.0.0.1:{}\noffset.storage.file.filename=offsets
+         key.converter=StringConverter\nvalue.converter=StringConverter",
+        port + 1
+    ));
+    user.expect(1, "barnabas connect-standalone given", "IAM authentication is not allowed");
+}
+
+#[test]
 fn user_is_added_allowed_and_removed() {
     let user = User::new();
     let node = secured_node(&user);

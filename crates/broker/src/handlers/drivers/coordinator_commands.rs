@@ -4,13 +4,15 @@ use actor::message::{RequestContext, TransactionalProducer};
 use coordinator::group::GroupCoordinator;
 use coordinator::share::{Command, ShareCoordinator};
 use coordinator::transaction::TransactionCoordinator;
-use protocol::{Request, Str};
+use protocol::{ErrorCode, Request, Str};
 use types::{ProducerEpoch, ProducerId, TopicIdPartition, Uuid};
 
 use crate::cluster::InternalTopic;
 use crate::handlers::Broker;
 use crate::runtime::{Origin, Turn};
-use crate::subsystems::coordinators::{GroupReplyOptions, group_command, transaction_command};
+use crate::subsystems::coordinators::{
+    GroupReplyOptions, group_command, is_fenced_mirror_commit, refuse_group_request, transaction_command,
+};
 use crate::subsystems::transactions::{Payload, TransactionalWrite};
 
 impl Broker {
@@ -24,6 +26,10 @@ impl Broker {
         context: RequestContext,
         request: Request,
     ) {
+        if is_fenced_mirror_commit(&self.cluster, &context, &request) {
+            let refusal = refuse_group_request(request, context.api_version, ErrorCode::PolicyViolation);
+            return self.answer_origin(turn, origin, refusal.expect("it is a request about a group"));
+        }
         let Request::TxnOffsetCommit(request) = request else {
             return self.run_group_command(turn, origin, &partition, &context, request);
         };

@@ -79,7 +79,10 @@ impl Broker {
             let is_broker = is_between_brokers(call, request)
                 && self.is_authorized(call, Operation::ClusterAction, Resource::Cluster);
             let is_exempt = is_broker || is_handshake(call, request);
-            self.quotas.set_exempt(call, is_exempt);
+            // Any client can choose such an id, so it counts only with the permission of a broker.
+            let is_of_service = self.quotas.client_id(call).is_some_and(|id| is_service(id, request))
+                && self.is_authorized(call, Operation::ClusterAction, Resource::Cluster);
+            self.quotas.set_exempt(call, is_exempt, is_of_service);
         }
     }
 
@@ -89,6 +92,16 @@ impl Broker {
         let (bytes_max, is_far_over) = self.quotas.fetch_allowance(turn, &self.cluster, call)?;
         request.max_bytes = request.max_bytes.min(bytes_max);
         is_far_over.then(|| handlers::fetch::answer_empty(self, turn, call, request))
+    }
+}
+
+/// Whether a service of a node sends its requests with this client id.
+fn is_service(client_id: &str, request: &Request) -> bool {
+    match client_id {
+        "barnabas-backup" | "schema-registry" => true,
+        // The mirror of another cluster fetches with this id too, and is an ordinary client here.
+        mirror_rules::CLIENT_ID => matches!(request, Request::Produce(_)),
+        _ => client_id.starts_with("barnabas-audit-") || client_id.starts_with("barnabas-connect-"),
     }
 }
 

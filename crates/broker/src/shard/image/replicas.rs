@@ -59,6 +59,10 @@ pub(super) fn assign_partition(
         broker.partitions.mark_changed(slot);
     }
     update_mirror_phase(&broker.cluster, &mut broker.partitions, slot);
+    if assigned == LeadershipChange::NewLeader {
+        let logs = &mut broker.logs.log_directories(&broker.cluster, &mut broker.partitions);
+        broker.replication.truncate_unconfirmed_copies(turn, logs, slot, &state);
+    }
     broker.remote.assign(turn, &broker.cluster, &broker.partitions, slot, begins);
     broker.replication.follow(&broker.cluster, &mut broker.partitions, slot);
     broker.log_directories().report_log(id, &state);

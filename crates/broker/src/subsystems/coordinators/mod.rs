@@ -7,6 +7,7 @@ mod group_configs;
 mod groups;
 mod load;
 mod metrics;
+mod mirror_fence;
 mod partition;
 mod producer_ids;
 mod shares;
@@ -35,6 +36,7 @@ use crate::subsystems::controller::ControllerCalls;
 
 pub(crate) use group_configs::warn_of_unknown_assignors;
 pub(crate) use groups::{GroupReplyOptions, group_command, refuse_group_request};
+pub(crate) use mirror_fence::is_fenced_mirror_commit;
 pub(crate) use producer_ids::ProducerIds;
 pub(crate) use shares::prune;
 pub(crate) use transactions::{refuse_transaction_request, transaction_command};

@@ -377,6 +377,9 @@ impl LogDirectories<'_> {
         self.truncate_future(turn, &id);
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         if partition.log.stored.recovery_point() < recovery_point {
+            // A truncation while an image is applied must not use up the sequence number of a rewrite of all files.
+            self.remove_old_checkpoints(turn);
+            let Some(partition) = self.partitions.at_mut(slot) else { return };
             // Block appends until the lowered recovery point has been checkpointed. The file still contains the old,
             // higher value, so recovery after a crash would treat records appended after the truncation as already
             // synced.

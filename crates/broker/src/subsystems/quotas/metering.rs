@@ -26,6 +26,8 @@ pub(crate) struct Meter {
     limits: [Option<Arc<Limit>>; Kind::ALL.len()],
     /// True if the most recently started request is exempt from quotas.
     is_exempt: bool,
+    /// True if that request comes from a service of a node, to which default quotas do not apply.
+    is_of_service: bool,
     muted_until_us: u64,
 }
 
@@ -98,7 +100,7 @@ impl Quotas {
 
     pub fn limit(&self, call: &Call, kind: Kind) -> Option<Arc<Limit>> {
         let meter = self.meters.get(&call.connection).filter(|meter| !meter.is_exempt)?;
-        meter.limits[kind as usize].clone()
+        meter.limits[kind as usize].clone().filter(|limit| !(meter.is_of_service && limit.is_default))
     }
 
     pub fn charge(&mut self, turn: &mut Turn, call: &Call, kind: Kind, amount: f64) {
@@ -129,7 +131,14 @@ impl Quotas {
         self.meters.contains_key(&call.connection)
     }
 
-    pub fn set_exempt(&mut self, call: &Call, is_exempt: bool) {
-        self.meters.entry(call.connection).and_modify(|meter| meter.is_exempt = is_exempt);
+    pub fn client_id(&self, call: &Call) -> Option<&str> {
+        self.meters.get(&call.connection)?.client_id.as_deref()
+    }
+
+    pub fn set_exempt(&mut self, call: &Call, is_exempt: bool, is_of_service: bool) {
+        if let Some(meter) = self.meters.get_mut(&call.connection) {
+            meter.is_exempt = is_exempt;
+            meter.is_of_service = is_of_service;
+        }
     }
 }

@@ -29,6 +29,7 @@ pub(super) fn leader_view<'a>(tracked: &'a Tracked, partition: &'a Partition, no
         local_start_offset: log.local_start_offset(),
         retention,
         now_ms,
+        epoch_of_copy: partition.mirror.map(|_| partition.replica.leader_epoch),
     }
 }
 

@@ -5,6 +5,8 @@
 //! So no object exists without a record, and no record promises an object that is incomplete. A failed call is
 //! repeated under the same segment id, or an outage of the store would fill the metadata with attempts.
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use protocol::RecordsPart;
 use tiering::layout::ObjectKeys;
@@ -28,6 +30,8 @@ pub(super) struct Copying {
     attempt: Option<Attempt>,
     /// The files of the attempt. They are held only together with a permit.
     upload: Option<Upload>,
+    /// It is dropped with the leadership, which cancels a running upload.
+    owner: Arc<()>,
 }
 
 #[derive(Debug)]
@@ -196,7 +200,8 @@ impl Remote {
             RecordsPart::File(slice) => slice.size,
             RecordsPart::Bytes(bytes) => bytes.len() as u64,
         };
-        self.call_for_job(turn, job, StoreRequest::Put { key, parts: vec![part] }, bytes);
+        let owner = Arc::downgrade(&copy.owner);
+        self.call_for_job(turn, job, StoreRequest::Put { key, parts: vec![part], owner }, bytes);
     }
 
     pub(super) fn on_object_uploaded(&mut self, turn: &mut Turn, job: JobId, result: Result<(), StoreError>) {

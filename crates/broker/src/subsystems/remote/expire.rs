@@ -122,7 +122,8 @@ impl Remote {
         let leadership = tracked.leadership.as_ref()?;
         let current = leadership.copy.segment_id();
         let waited_ms = (turn.now.monotonic_us.saturating_sub(leadership.last_abandoned_us) / 1000) as i64;
-        // An object whose upload ended after its deletion would stay forever.
+        // An object whose upload ended after its deletion would stay forever. A former leader cancels its upload when
+        // it learns of the change, and the timeout covers the requests that it has sent by then.
         let is_abandoned = |segment: &RemoteSegment| {
             Some(segment.id) != current && waited_ms > settings.timeout_ms(segment.size.into())
         };

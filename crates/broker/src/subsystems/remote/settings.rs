@@ -9,7 +9,8 @@ use replication::Throttle;
 
 use crate::cluster::{Cluster, shard_of};
 
-/// A call may take `barnabas.remote.request.timeout.ms`, and as long as its bytes need at this rate.
+/// A call may stall for `barnabas.remote.request.timeout.ms`, and as long as its bytes need at this rate: a store is
+/// silent while it joins the parts of an upload.
 const SLOWEST_BYTES_PER_MS: u64 = 2 << 10;
 
 pub(super) struct Settings {
@@ -77,7 +78,7 @@ impl Settings {
         self.fetch_throttle.set_rate(share("remote.log.manager.fetch.max.bytes.per.second"));
     }
 
-    /// The deadline of a call that moves this many bytes.
+    /// The timeout of a call that moves this many bytes.
     pub fn timeout_ms(&self, bytes: u64) -> i64 {
         self.request_timeout_ms.saturating_add((bytes / SLOWEST_BYTES_PER_MS) as i64)
     }

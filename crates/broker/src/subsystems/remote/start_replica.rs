@@ -1,6 +1,7 @@
 //! A follower that is behind the leader's local records skips what is uploaded. It takes the leader epochs
 //! and the producers from the last remote segment, and fetches only the records after it.
 
+use super::tracked::lineage;
 use replication::fetcher::Uploaded;
 use storage::TieredStart;
 use tiering::epoch_at;
@@ -107,6 +108,25 @@ impl Remote {
                 Some(ReplicaStart::Retry(slot))
             }
         }
+    }
+
+    /// The state after the log's last remote segment below `offset`, for a copy that gives up the later records.
+    /// `None` if there is no such segment.
+    pub fn state_before(
+        &mut self,
+        id: TopicIdPartition,
+        log: &storage::Log,
+        offset: Offset,
+        now_us: u64,
+    ) -> Result<Option<TieredStart>, Miss> {
+        self.leader_round(&id).ok_or(Miss::Pending)?;
+        let mut reader = self.reader(id, log, now_us)?;
+        let fitting = reader.remote.finished().filter(|segment| {
+            (log.start_offset()..offset).contains(&segment.end_offset)
+                && lineage(log).common_end(segment) > Some(segment.end_offset)
+        });
+        let last = fitting.max_by_key(|segment| segment.end_offset);
+        last.map(|segment| reader.state_after(segment, log.start_offset())).transpose()
     }
 
     /// A segment is certain to have the leader's records if it ends in the epoch that the leader has named, and not after

@@ -1,6 +1,6 @@
 //! The follower side of replication. The shard runs one fetcher per leader broker, covering all partitions that it
 //! replicates from that broker. `replication::fetcher` decides what to request, and this module sends the requests.
-//! `deliveries` applies the responses. Logs are only truncated based on leader epochs, never to the high watermark.
+//! `deliveries` applies the responses. A replica that can be elected truncates by leader epochs, never to the high watermark.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -122,7 +122,7 @@ impl Replication {
         let log = &partition.log;
         let position = Position {
             fetch_offset: partition.fetch_offset(),
-            log_start_offset: log.log_start_offset(),
+            log_start_offset: partition.reported_start_offset(),
             leader_epoch: partition.replica.leader_epoch,
             last_fetched_epoch: partition.last_fetched_epoch(),
             has_uncertain_records: log.stored.first_uncertain_offset().is_some(),

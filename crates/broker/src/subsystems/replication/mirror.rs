@@ -7,6 +7,7 @@ use mirror_rules::state::Phase;
 use protocol::ErrorCode;
 use records::Batches;
 use storage::{AppendError, FollowerAppended, Log, Marker};
+use tiering::read::Miss;
 use types::{LeaderEpoch, Offset};
 
 use super::Replication;
@@ -17,6 +18,7 @@ use crate::partitions::{
 };
 use crate::runtime::Turn;
 use crate::subsystems::logs::{LogDirectories, OpenLogs};
+use crate::subsystems::remote::Remote;
 
 impl Replication {
     /// The result carries an encoded `Written` to the response.
@@ -24,6 +26,7 @@ impl Replication {
         &mut self,
         turn: &mut Turn,
         logs: &mut LogDirectories,
+        remote: &mut Remote,
         slot: Slot,
         records: &Bytes,
     ) -> Result<Appended, AppendRefused> {
@@ -46,7 +49,7 @@ impl Replication {
             }
             Command::Truncate { at, offset } if phase == Some(Phase::Paused) => {
                 if at == position {
-                    self.discard_from(turn, logs, slot, Offset(offset));
+                    self.discard_from(turn, logs, remote, slot, Offset(offset))?;
                 }
             }
             Command::Finish if phase == Some(Phase::Stopping) => {
@@ -75,12 +78,39 @@ impl Replication {
         })
     }
 
-    /// The removed records are kept aside first, which can take several calls.
-    fn discard_from(&mut self, turn: &mut Turn, logs: &mut LogDirectories, slot: Slot, offset: Offset) {
+    /// The removed records are kept aside first, which can take several calls. So can a download.
+    fn discard_from(
+        &mut self,
+        turn: &mut Turn,
+        logs: &mut LogDirectories,
+        remote: &mut Remote,
+        slot: Slot,
+        offset: Offset,
+    ) -> Result<(), AppendRefused> {
+        let partition = mirror_leader(logs.partitions, slot)?;
+        let log = &partition.log.stored;
+        // A truncation among the remote records empties the log. Without their state, all would be copied again.
+        let mut remote_state = None;
+        if (log.start_offset()..log.local_start_offset()).contains(&offset) {
+            remote_state = match remote.state_before(partition.id, log, offset, turn.now.monotonic_us) {
+                Ok(state) => state,
+                Err(Miss::Pending) => return Ok(()),
+                Err(_) => {
+                    let text = format!("the remote segment before offset {offset} cannot be read");
+                    return Err(refusal_with_text(ErrorCode::PolicyViolation, text));
+                }
+            };
+        }
         self.truncate_follower_log(turn, logs, slot, offset, Reason::Discarded);
+        if let Some(state) = remote_state
+            && mirror_leader(logs.partitions, slot)?.log.log_end_offset() < state.local_start_offset
+        {
+            self.continue_after_remote_records(turn, logs, remote, slot, state);
+        }
         if let Some(partition) = logs.partitions.at_mut(slot) {
             partition.replica.on_leader_truncated(partition.log.log_end_offset(), turn.now.monotonic_us);
         }
+        Ok(())
     }
 }
 
@@ -109,6 +139,10 @@ fn append_mirrored(
     log_start: Offset,
 ) -> Result<(), AppendRefused> {
     let partition = mirror_leader(logs.partitions, slot)?;
+    if !partition.have_in_sync_replicas_fetched() {
+        let text = "an in-sync replica has not fetched from the new leader yet".to_owned();
+        return Err(refusal_with_text(ErrorCode::NotEnoughReplicas, text));
+    }
     let epoch_max = partition.replica.leader_epoch;
     let last_epoch = LeaderEpoch(partition.position().epoch);
     let first = Batches::new(batches).next().and_then(Result::ok).map(|batch| batch.base_offset());

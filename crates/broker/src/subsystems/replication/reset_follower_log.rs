@@ -69,8 +69,8 @@ impl Replication {
     ) {
         let Some(partition) = logs.partitions.at(slot) else { return };
         let log = &partition.log.stored;
-        // An empty log has its producers from the leader. Any other log has diverged.
-        let producers = match log.start_offset() == log.end_offset() {
+        // An empty log has its producers from the leader. Any other log has diverged. No producer has written before offset 0.
+        let producers = match log.start_offset() == log.end_offset() && base > Offset::ZERO {
             true => log.producers().as_of(base),
             false => ProducerState::default(),
         };

@@ -45,7 +45,7 @@ impl Replication {
         }
     }
 
-    fn continue_after_remote_records(
+    pub(super) fn continue_after_remote_records(
         &mut self,
         turn: &mut Turn,
         logs: &mut LogDirectories,

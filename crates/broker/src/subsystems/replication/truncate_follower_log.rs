@@ -9,7 +9,7 @@ use storage::{KeepLimits, Kept, ReadError, Truncation};
 use types::{LeaderEpoch, Offset};
 
 use super::Replication;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, PartitionState};
 use crate::partitions::{Partitions, Slot};
 use crate::runtime::Turn;
 use crate::subsystems::logs::LogDirectories;
@@ -25,6 +25,8 @@ pub(super) enum Reason {
     Uncertain,
     /// An operator has confirmed that a mirrored partition gives up what its source lacks.
     Discarded,
+    /// A replica of a copy cannot tell whether its new leader has the same records there.
+    Unconfirmed,
 }
 
 impl Reason {
@@ -32,6 +34,7 @@ impl Reason {
         match self {
             Reason::Diverged => "where it diverges from the leader's log",
             Reason::Discarded => "because the source of its mirror lacks these records",
+            Reason::Unconfirmed => "to fetch these records of the mirror from the new leader",
             Reason::Uncertain => {
                 "because a crash may have lost records there; they are fetched from the leader"
             }
@@ -40,6 +43,21 @@ impl Reason {
 }
 
 impl Replication {
+    /// Called when a follower gets a new leader. See `partitions/mirror_replicas`.
+    pub fn truncate_unconfirmed_copies(
+        &mut self,
+        turn: &mut Turn,
+        logs: &mut LogDirectories,
+        slot: Slot,
+        state: &PartitionState,
+    ) {
+        let Some(partition) = logs.partitions.at(slot) else { return };
+        if partition.has_unconfirmed_copies(state) {
+            let high_watermark = partition.replica.high_watermark();
+            self.truncate_follower_log(turn, logs, slot, high_watermark, Reason::Unconfirmed);
+        }
+    }
+
     pub(super) fn truncate_diverged(
         &mut self,
         turn: &mut Turn,
@@ -75,7 +93,10 @@ impl Replication {
         // A follower's high watermark lags, and after a restart it is as old as its checkpoint, so it does not prove
         // that a record is uncommitted. Being in sync does: the leader was then elected with all committed records.
         let may_be_committed = !partition.is_in_sync(node) || offset < partition.replica.high_watermark();
-        let keeps = may_be_committed && limits.retention_ms > 0 && limits.bytes_max > 0;
+        let keeps = may_be_committed
+            && reason != Reason::Unconfirmed
+            && limits.retention_ms > 0
+            && limits.bytes_max > 0;
         partition.fetch_from = Offset::ZERO;
         let now_ms = turn.now.wall_ms;
         let cut = logs.open_logs().with_files(turn, slot, |partition| match keeps {
@@ -140,7 +161,7 @@ fn report_truncation(
         Reason::Diverged if !partition.is_in_sync(cluster.node.node_id) => {
             ". The removed records may have been acknowledged".to_owned()
         }
-        Reason::Diverged | Reason::Uncertain | Reason::Discarded => String::new(),
+        Reason::Diverged | Reason::Uncertain | Reason::Discarded | Reason::Unconfirmed => String::new(),
     };
     let text = format!(
         "{}: the log is truncated from {old_end} to {end}, {}{}{loss}{}",

@@ -56,7 +56,7 @@ impl Bucket {
 
     fn carry_out(&mut self, request: StoreRequest) -> Result<Bytes, StoreError> {
         match request {
-            StoreRequest::Put { key, parts } => {
+            StoreRequest::Put { key, parts, .. } => {
                 let bytes = parts.into_iter().flat_map(|part| match part {
                     RecordsPart::Bytes(bytes) => bytes.to_vec(),
                     RecordsPart::File(slice) => slice.read().unwrap(),

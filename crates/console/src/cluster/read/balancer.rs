@@ -10,7 +10,7 @@ use tokio::time::{Instant, timeout};
 use super::TIMEOUT;
 
 /// Apache Kafka logs each request for the state, so a cluster without a balancer is seldom asked.
-const ABSENCE_AGE_MAX: Duration = Duration::from_secs(300);
+pub(super) const ABSENCE_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// Empty if the cluster has no balancer, or if the user may not read the cluster's configs.
 #[derive(Clone, Default)]

@@ -23,7 +23,7 @@ pub(crate) static ROWS: &[Definition] = &[
         .doc("Memory of each shard for records that were downloaded from tiered storage. It is used only while they are read."),
     long("barnabas.remote.request.timeout.ms", Text("30000"))
         .at_least(1)
-        .doc("How long a call to the object store may take, including retries. Each 2 MiB of data add one second."),
+        .doc("How long a call to the object store may go without progress. Each 2 MiB of data add one second."),
     long("barnabas.login.timeout.ms", Text("30000"))
         .at_least(1)
         .doc("How long a new connection may take for its TLS handshake, and again for SASL authentication."),
@@ -140,6 +140,15 @@ pub(crate) static ROWS: &[Definition] = &[
         .doc("How far back a cluster can be restored. The newest complete backup never expires."),
     password("barnabas.backup.encryption.key", NULL)
         .doc("32 random bytes in Base64, with which backups are encrypted. A restore is impossible without it."),
+    list("barnabas.backup.exclude.topics", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("Topics whose records are left out of backups, in which * matches any characters."),
+    list("barnabas.backup.offsets.topics", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("Offsets topics of Connect workers outside the nodes, and of single connectors. Backups save them first."),
+    list("barnabas.backup.schemas.topics", Text(""))
+        .items(&[], EMPTY_ALLOWED)
+        .doc("Topics of schema registries outside the nodes, besides _schemas. Backups save them last."),
     long("barnabas.backup.memory.max.bytes", NULL)
         .at_least(16 << 20)
         .doc("Memory at which the process that makes backups is restarted. The default is half of the machine's memory."),

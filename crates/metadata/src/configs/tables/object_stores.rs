@@ -16,6 +16,8 @@ macro_rules! store_rows {
                 .doc("A PEM file with the certificate authorities to trust for the store, instead of the system's."),
             string(concat!($prefix, "checksum"), NULL)
                 .doc("The checksum of uploads to S3: crc64nvme, sha256 or none. By default none with TLS, else crc64nvme."),
+            string(concat!($prefix, "conditional.writes"), NULL)
+                .doc("How an S3 server is told not to overwrite an object: standard, oss or cos. By default the endpoint decides."),
             string(concat!($prefix, "endpoint"), NULL)
                 .doc("The store's address if it is not the cloud's public one, such as http://minio:9000."),
             string(concat!($prefix, "gcs.credentials.file"), NULL)
@@ -28,6 +30,10 @@ macro_rules! store_rows {
             string(concat!($prefix, "region"), NULL)
                 .doc("The region of the S3 bucket. By default that of AWS_REGION, or us-east-1."),
             password(concat!($prefix, "secret.access.key"), NULL).doc("The secret of the access key for S3."),
+            string(concat!($prefix, "sse.algorithm"), NULL)
+                .doc("The encryption that uploads ask S3 for: AES256, aws:kms or aws:kms:dsse. By default the bucket decides."),
+            string(concat!($prefix, "sse.kms.key.id"), NULL)
+                .doc("The KMS key for aws:kms and aws:kms:dsse."),
             string(concat!($prefix, "url"), NULL).doc(concat!(
                 $purpose,
                 ": s3://bucket/path, gs://bucket/path, az://container/path or file:///directory."

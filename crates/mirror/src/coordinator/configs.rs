@@ -1,0 +1,179 @@
+//! Chooses the configs that a copy gets from its source.
+
+use std::collections::BTreeMap;
+
+use client::{ConfigChange, Properties};
+use metadata::configs::{Scope, lookup};
+use mirror_rules::topic_configs::{TIERING_ENABLE, is_local};
+use protocol::messages::describe_configs_response::DescribeConfigsResourceResult as Config;
+
+use crate::Settings;
+
+const SET_ON_TOPIC: i8 = 1;
+const DEFAULT: i8 = 5;
+/// These decide which records a topic keeps, so this cluster's defaults must not replace the source's.
+const ALWAYS_COPIED: [&str; 4] = ["cleanup.policy", "delete.retention.ms", "retention.bytes", "retention.ms"];
+/// A mere default of the source does not lower what this cluster promises to producers.
+const OF_DURABILITY: [&str; 3] = ["flush.messages", "flush.ms", "min.insync.replicas"];
+
+/// The configs that a copy gets.
+#[derive(Default)]
+pub struct CopiedConfigs {
+    pub values: Properties,
+    /// What the source calls its defaults. The copy gets those that differ from this cluster's.
+    defaults: Properties,
+    /// The source writes records in a format from before Kafka 0.11.
+    pub has_old_format: bool,
+    /// The settings of the topic that this release does not have or accept.
+    pub unknown: Vec<String>,
+    pub is_tiered: bool,
+    /// What a copy gets when it becomes tiered like its source.
+    tiering: Properties,
+}
+
+/// A value that the source's brokers give all their topics is copied too.
+pub fn select(configs: &[Config], settings: &Settings) -> CopiedConfigs {
+    let mut copied = CopiedConfigs::default();
+    for config in configs {
+        let name = config.name.as_str();
+        let Some(value) = config.value.as_deref() else { continue };
+        copied.is_tiered |= name == TIERING_ENABLE && value == "true";
+        if (name == TIERING_ENABLE || name.starts_with("local.retention."))
+            && settings.topic_properties.matches(name)
+        {
+            copied.tiering.insert(name.to_owned(), value.to_owned());
+        }
+        copied.has_old_format |= name == "message.format.version"
+            && ["0.8", "0.9", "0.10"].iter().any(|old| value.starts_with(old));
+        let is_default = config.config_source == DEFAULT && !ALWAYS_COPIED.contains(&name);
+        if !is_copied(name, settings) || is_default && OF_DURABILITY.contains(&name) {
+            continue;
+        }
+        let values = if is_default { &mut copied.defaults } else { &mut copied.values };
+        match lookup(Scope::Topic, name)
+            .map(|definition| definition.parse(value).and_then(|value| definition.validate(&value)))
+        {
+            Some(Ok(())) => drop(values.insert(name.to_owned(), value.to_owned())),
+            _ if config.config_source == SET_ON_TOPIC => copied.unknown.push(format!("{name}={value}")),
+            _ => {}
+        }
+    }
+    // Before Kafka 4, one config stands for both limits of a timestamp, unless they are set themselves.
+    if let Some(value) = value_of(configs, "message.timestamp.difference.max.ms") {
+        for name in ["message.timestamp.before.max.ms", "message.timestamp.after.max.ms"] {
+            if is_copied(name, settings) && !copied.values.contains_key(name) {
+                copied.defaults.insert(name.to_owned(), value.to_owned());
+            }
+        }
+    }
+    copied
+}
+
+fn is_copied(name: &str, settings: &Settings) -> bool {
+    !is_local(name) && settings.topic_properties.matches(name)
+}
+
+fn value_of<'a>(configs: &'a [Config], name: &str) -> Option<&'a str> {
+    configs.iter().find(|config| config.name == name)?.value.as_deref()
+}
+
+/// The changes that tier a copy whose source is tiered. Tiering is never turned off, because that deletes records.
+pub(super) fn tiering_changes(current: &[Config], copied: &CopiedConfigs) -> Vec<ConfigChange> {
+    let is_wanted = copied.is_tiered && copied.tiering.contains_key(TIERING_ENABLE);
+    if !is_wanted || value_of(current, TIERING_ENABLE) == Some("true") {
+        return Vec::new();
+    }
+    let mut wanted = copied.tiering.clone();
+    let total = |name: &str| copied.values.get(name).map(String::as_str).or(value_of(current, name));
+    wanted.extend(lowered_local_retention(total, |name| copied.tiering.get(name).map(String::as_str)));
+    wanted.iter().map(|(name, value)| ConfigChange::set(name, value)).collect()
+}
+
+/// Whether the copy compacts, and its source no longer does.
+pub(super) fn ends_compaction(current: &[Config], copied: &CopiedConfigs) -> bool {
+    value_of(current, "cleanup.policy").is_some_and(|policy| policy.contains("compact"))
+        && copied.values.get("cleanup.policy").is_some_and(|policy| !policy.contains("compact"))
+}
+
+/// The controller refuses a local retention that is above the total one.
+fn lowered_local_retention<'a>(
+    total: impl Fn(&str) -> Option<&'a str>,
+    local: impl Fn(&str) -> Option<&'a str>,
+) -> Properties {
+    let number = |text: Option<&str>| text?.parse::<i64>().ok();
+    let mut lowered = Properties::new();
+    for name in ["retention.ms", "retention.bytes"] {
+        let local_name = format!("local.{name}");
+        if let (Some(total @ 0..), Some(local)) = (number(total(name)), number(local(&local_name)))
+            && (local == -1 || local > total)
+        {
+            lowered.insert(local_name, total.to_string());
+        }
+    }
+    lowered
+}
+
+/// The changes for the source's mere defaults, and the other changes.
+pub(super) fn differences(
+    current: &[Config],
+    copied: &CopiedConfigs,
+    settings: &Settings,
+) -> [Vec<ConfigChange>; 2] {
+    let mut wanted = copied.values.clone();
+    if value_of(current, TIERING_ENABLE) == Some("true") {
+        let total = |name: &str| copied.values.get(name).map(String::as_str);
+        wanted.extend(lowered_local_retention(total, |name| value_of(current, name)));
+    }
+    for config in current {
+        if let Some(value) = copied.defaults.get(config.name.as_str())
+            && (config.config_source == SET_ON_TOPIC || config.value.as_deref() != Some(value))
+        {
+            wanted.insert(config.name.to_string(), value.clone());
+        }
+    }
+    let own = current.iter().filter(|config| config.config_source == SET_ON_TOPIC);
+    let own: BTreeMap<&str, &str> =
+        own.filter_map(|config| Some((config.name.as_str(), config.value.as_deref()?))).collect();
+    let changed = wanted.iter().filter(|(name, value)| own.get(name.as_str()) != Some(&value.as_str()));
+    let removed = own.keys().filter(|name| is_copied(name, settings) && !wanted.contains_key(**name));
+    let mut defaults = Vec::new();
+    let mut others = Vec::new();
+    for (name, value) in changed {
+        let changes = if copied.defaults.contains_key(name) { &mut defaults } else { &mut others };
+        changes.push(ConfigChange::set(name, value));
+    }
+    others.extend(removed.map(|name| ConfigChange::delete(*name)));
+    [defaults, others]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_gets_the_defaults_of_the_source_that_differ() {
+        let defaults = |rows: &[(&str, &str)]| -> Vec<Config> {
+            let config = |&(name, value): &(&str, &str)| Config {
+                name: name.into(),
+                value: Some(value.into()),
+                config_source: DEFAULT,
+                ..Default::default()
+            };
+            rows.iter().map(config).collect()
+        };
+        let after = "message.timestamp.after.max.ms";
+        let source = [
+            ("segment.ms", "5"),
+            ("max.message.bytes", "7"),
+            ("min.insync.replicas", "1"),
+            ("message.timestamp.difference.max.ms", "9"),
+        ];
+        let own =
+            [("segment.ms", "6"), ("max.message.bytes", "7"), ("min.insync.replicas", "2"), (after, "8")];
+        let settings = Settings::parse(&Properties::new()).unwrap();
+        let changes =
+            differences(&defaults(&own), &select(&defaults(&source), &settings), &settings).concat();
+        let expected = [ConfigChange::set(after, "9"), ConfigChange::set("segment.ms", "5")];
+        assert_eq!(format!("{changes:?}"), format!("{expected:?}"));
+    }
+}
