@@ -195,6 +195,8 @@ export interface PartitionFailure {
 export interface TopicRow {
   name: string;
   internal: boolean;
+  /** The mirror of which the topic is a copy. */
+  mirror: string | null;
   partitions: number;
   replication_factor: number;
   offline_partitions: number;

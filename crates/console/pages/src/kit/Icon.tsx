@@ -17,6 +17,7 @@ const PATHS = {
   access: "M5 11h14v9H5zM8 11V8a4 4 0 0 1 8 0v3",
   balancing: "M12 4v16M8 20h8M5 7h14M2 14l3-7 3 7zM16 14l3-7 3 7z",
   reassignment: "M3 7h4l9 10h5M3 17h4l9-10h5M18 4l3 3-3 3M18 14l3 3-3 3",
+  backups: "M3 4h18v5H3zM5 9v11h14V9M10 13h4",
   metadata: "M4 3h7v5H4zM14 10h6v4h-6zM14 17h6v4h-6zM7 8v11h7M7 12h7",
   search: "M4 11a7 7 0 1 0 14 0a7 7 0 1 0-14 0M16 16l5 5",
   plus: "M12 5v14M5 12h14",

@@ -12,7 +12,7 @@ export { List, type Listed } from "./List";
 export { defineTexts, language } from "./language";
 export * from "./layout";
 export { ErrorNotice, type Load, Loaded, refreshAll, useLoad } from "./load";
-export { addGroupTab, addPage, addSidebarEntry, addTopicTab, type PageProps } from "./registry";
+export { addGroupTab, addPage, addSidebarEntry, addTopicTab, type PageProps, type TopicTabProps } from "./registry";
 export { navigate, setQuery, ui, useAddress, useQuery } from "./router";
 export { currentCluster, isReadOnly } from "./session";
 export { type Column, Table } from "./Table";

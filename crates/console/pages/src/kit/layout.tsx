@@ -15,7 +15,7 @@ interface Parent {
 interface PageFrame extends Parent {
   title: string;
   /** One sentence that tells a newcomer what the page shows. */
-  hint?: string;
+  hint?: ComponentChildren;
   /** The list that this page belongs to. */
   parent?: { title: string; href: string };
   badges?: ComponentChildren;

@@ -13,7 +13,7 @@ interface SidebarEntry {
   icon: IconName;
   /** Such as `/topics`. The entry is marked on all pages below it. */
   path: string;
-  /** Overview 10, Brokers 20, Topics 30, Groups 40, Queues 41, Streams 43, Connectors 45, Schemas 46, Transactions 50, Charts 60, Alerts 70, Access 80, Balancing 85, Reassignment 90, Mirrors 95, Metadata 100. */
+  /** Overview 10, Brokers 20, Topics 30, Groups 40, Queues 41, Streams 43, Connectors 45, Schemas 46, Transactions 50, Charts 60, Alerts 70, Access 80, Balancing 85, Reassignment 90, Mirrors 95, Backups 97, Metadata 100. */
   order: number;
 }
 
@@ -25,9 +25,15 @@ export interface Tab<Props> {
   component: ComponentType<Props>;
 }
 
+export interface TopicTabProps {
+  topic: string;
+  /** The topic is the copy of a mirror, and refuses producers. */
+  isCopy: boolean;
+}
+
 export const pages: { pattern: string; component: ComponentType<PageProps> }[] = [];
 export const sidebarEntries: SidebarEntry[] = [];
-export const topicTabs: Tab<{ topic: string }>[] = [];
+export const topicTabs: Tab<TopicTabProps>[] = [];
 export const groupTabs: Tab<{ group: string }>[] = [];
 
 function insert<T extends { order: number }>(list: T[], item: T) {
@@ -45,7 +51,7 @@ export function addSidebarEntry(entry: SidebarEntry) {
 }
 
 /** Adds `/topics/NAME/ID`. Orders: messages 10, produce 20, partitions 30, groups 40, configs 50, charts 60, access 70. */
-export function addTopicTab(tab: Tab<{ topic: string }>) {
+export function addTopicTab(tab: Tab<TopicTabProps>) {
   insert(topicTabs, tab);
 }
 

@@ -1,7 +1,9 @@
 // One whole message, and the dialog that sends it again.
 
 import { useMemo, useState } from "preact/hooks";
+import type { Topic } from "../api/cluster";
 import {
+  api,
   Badge,
   Button,
   CopyButton,
@@ -202,7 +204,10 @@ function hexDump(hex: string): string {
 }
 
 export function ResendDialog({ topic: own, message }: MessageProps) {
-  const [topic, setTopic] = useState(own);
+  const isCopy = Boolean(useLoad<Topic>(api`/topics/${own}`, { refreshMs: 0 }).data?.mirror);
+  const [typed, setTopic] = useState<string>();
+  // The messages of a copy can go only to another topic.
+  const topic = typed ?? (isCopy ? "" : own);
   const [partition, setPartition] = useState<number | null>(null);
   const resend = async () => {
     const sent = await send<Sent>("POST", `${messageUrl(own, message)}/resend`, { topic: topic.trim(), partition });

@@ -16,6 +16,7 @@ import {
   Select,
   setQuery,
   TextInput,
+  type TopicTabProps,
   ui,
   useAddress,
   visibleText,
@@ -31,7 +32,7 @@ const PARAMETERS = ["from", "offset", "time", "partitions", "search", "filter", 
 const FORMATS = ["text", "json", "hex", "msgpack", "int16", "int32", "int64", "float32", "float64"];
 const HOUR_MS = 3_600_000;
 
-export function MessagesTab({ topic }: { topic: string }) {
+export function MessagesTab({ topic, isCopy }: TopicTabProps) {
   const address = useAddress().searchParams;
   const query: ReadQuery = Object.fromEntries(PARAMETERS.map((name) => [name, address.get(name) || undefined]));
   query.from ??= query.offset ? "offset" : query.time ? "time" : "end";
@@ -76,8 +77,8 @@ export function MessagesTab({ topic }: { topic: string }) {
         reader={reader}
         fields={fields}
         empty={
-          <Empty title={t.none} icon="topics" action={produce}>
-            {t.noneHint}
+          <Empty title={t.none} icon="topics" action={!isCopy && produce}>
+            {!isCopy && t.noneHint}
           </Empty>
         }
       />

@@ -45,12 +45,39 @@ interface TopicRow {
   lag_seconds: number | null;
   skipped_records: number | null;
   problem: string | null;
+  defects: string[];
+}
+
+const SHOWN_DEFECTS_MAX = 3;
+
+function Problems({ row: { problem, defects } }: { row: TopicRow }) {
+  const isOther = problem !== null && !defects.some((defect) => problem.startsWith(defect));
+  const lines = [...(isOther ? [problem] : []), ...defects.slice(0, SHOWN_DEFECTS_MAX)];
+  return (
+    <>
+      {lines.map((line) => (
+        <p key={line}>
+          <Visible text={line} />
+        </p>
+      ))}
+      {defects.length > 0 && <p class="muted">{t.repair(defects.length)}</p>}
+    </>
+  );
 }
 
 const columns: Column<TopicRow>[] = [
   { title: common.topic, sort: "topic", cell: (row) => <TopicLink topic={row.topic} /> },
   { title: t.mirror, sort: "mirror", isMinor: true, cell: (row) => row.mirror },
-  { title: common.state, sort: "state", cell: (row) => <Badge tone={TONES[row.state]}>{t[row.state]}</Badge> },
+  {
+    title: common.state,
+    sort: "state",
+    cell: (row) => (
+      <span class="row">
+        <Badge tone={TONES[row.state]}>{t[row.state]}</Badge>
+        {row.defects.length > 0 && <Badge tone="bad">{t.incomplete}</Badge>}
+      </span>
+    ),
+  },
   {
     title: t.partitions,
     sort: "partitions",
@@ -76,8 +103,8 @@ const columns: Column<TopicRow>[] = [
   {
     title: t.problem,
     isMinor: true,
-    appliesTo: (row) => row.problem !== null,
-    cell: (row) => <Visible text={row.problem ?? ""} />,
+    appliesTo: (row) => row.problem !== null || row.defects.length > 0,
+    cell: (row) => <Problems row={row} />,
   },
 ];
 

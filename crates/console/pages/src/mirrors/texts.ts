@@ -1,6 +1,6 @@
 // The texts of mirrors.
 
-import { defineTexts, formatNumber } from "../kit";
+import { counted, defineTexts, formatNumber } from "../kit";
 
 export const t = defineTexts(
   {
@@ -17,6 +17,9 @@ export const t = defineTexts(
     skipped: "Skipped",
     skippedHint: "Offsets that the source deleted before they were copied",
     problem: "Problem",
+    incomplete: "Incomplete",
+    repair: (count: number) =>
+      `${counted(count, "partition")} cannot be promoted. If the mirror runs and reaches its source, delete the topic here to have it copied again.`,
     copies: (mirror: string, source: string) => `${mirror} copies ${source}`,
     fails: (mirror: string, count: number) => `Problems of ${mirror}: ${formatNumber(count)}`,
     waits: (mirror: string) => `${mirror} waits to end`,
@@ -41,6 +44,9 @@ export const t = defineTexts(
     skipped: "已跳过",
     skippedHint: "复制之前已被源集群删除的偏移量",
     problem: "问题",
+    incomplete: "不完整",
+    repair: (count) =>
+      `${formatNumber(count)} 个分区无法提升。如果镜像正在运行且能连接源集群，请在本集群删除该主题，镜像会重新复制。`,
     copies: (mirror, source) => `${mirror} 复制 ${source}`,
     fails: (mirror, count) => `${mirror} 有 ${formatNumber(count)} 个问题`,
     waits: (mirror) => `${mirror} 正在等待结束`,

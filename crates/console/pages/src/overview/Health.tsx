@@ -44,6 +44,9 @@ function words(finding: Finding): [title: string, advice: string, href: string] 
     case "log_dir_offline":
       return [t.logDirOffline(finding.broker), t.logDirOfflineAdvice, ui`/brokers/${finding.broker}`];
     case "service_failed":
+      // These two report their work, not a process that is restarted.
+      if (finding.service === "backups") return [t.backupsFail(finding.broker), finding.reason, ui`/backups`];
+      if (finding.service === "mirrors") return [t.mirrorFails(finding.broker), finding.reason, ui`/mirrors`];
       return [t.serviceFailed(finding.service, finding.broker), t.serviceFailedAdvice(finding.reason), ui`/events`];
     case "tiered_storage_failing":
       return [t.tieringFails(finding.count), t.tieringFailsAdvice(finding.reason), topicsBy("-upload_lag")];

@@ -9,6 +9,7 @@ import {
   formatDuration,
   formatNumber,
   formatRate,
+  LinkButton,
   Loaded,
   Menu,
   Notice,
@@ -29,8 +30,10 @@ import { t } from "./texts";
 
 export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
   const load = useLoad<Topic>(api`/topics/${name}`);
-  const current = topicTabs.find(({ id }) => id === tab) ?? topicTabs[0];
-  const tabs = topicTabs.map(({ id, title }) => ({ id, title, href: ui`/topics/${name}/${id}` }));
+  const isCopy = Boolean(load.data?.mirror);
+  const offered = topicTabs.filter(({ id }) => !(isCopy && id === "produce"));
+  const current = offered.find(({ id }) => id === tab) ?? offered[0];
+  const tabs = offered.map(({ id, title }) => ({ id, title, href: ui`/topics/${name}/${id}` }));
   const owner = ownerByName(name);
   const badges = load.data && (
     <>
@@ -45,6 +48,14 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
       <Loaded load={load}>
         {(topic) => (
           <>
+            {topic.mirror !== null && (
+              <Notice
+                title={t.copyOf(topic.mirror)}
+                action={<LinkButton href={ui`/mirrors`}>{t.showMirrors}</LinkButton>}
+              >
+                {t.copyHint}
+              </Notice>
+            )}
             {owner && <OwnerNotice owner={owner} tone="info" />}
             {topic.remote_failure !== null && (
               <Notice tone="warn" title={t.storeFailsTitle}>
@@ -54,7 +65,7 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
             <Figures topic={topic} />
             {topic.remote_size !== null && <TieredFigures topic={topic} />}
             <Tabs tabs={tabs} current={current?.id ?? ""} />
-            {current && <current.component key={name} topic={name} />}
+            {current && <current.component key={name} topic={name} isCopy={isCopy} />}
           </>
         )}
       </Loaded>

@@ -36,7 +36,8 @@ export function topicActions(topic: TopicRow): MenuItem[] {
   ];
   // The other actions would destroy the offsets of groups or the state of transactions.
   const offered = topic.internal ? items.slice(0, 2) : items;
-  return offered.map((item) => ({ ...item, writes: true }));
+  const refused = topic.mirror === null ? [] : [t.addPartitions, t.empty];
+  return offered.filter(({ title }) => !refused.includes(title)).map((item) => ({ ...item, writes: true }));
 }
 
 function AddPartitions({ topic }: { topic: TopicRow }) {

@@ -5,10 +5,15 @@ import { Badge, type Column, common, formatBytes, formatNumber, formatRate, Topi
 import { t } from "./texts";
 
 export function TopicBadges({ topic }: { topic: TopicRow }) {
-  const { internal, offline_partitions, under_replicated_partitions, remote_failure } = topic;
+  const { internal, mirror, offline_partitions, under_replicated_partitions, remote_failure } = topic;
   return (
     <>
       {internal && <Badge>{t.internal}</Badge>}
+      {mirror !== null && (
+        <Badge tone="info" title={t.copyOf(mirror)}>
+          {t.copy}
+        </Badge>
+      )}
       {offline_partitions > 0 && <Badge tone="bad">{t.offline(offline_partitions)}</Badge>}
       {under_replicated_partitions > 0 && <Badge tone="warn">{t.underReplicated(under_replicated_partitions)}</Badge>}
       {remote_failure !== null && <Badge tone="warn">{t.storeFails}</Badge>}
