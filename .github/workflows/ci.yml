@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, lint, docs, features, api, growth, deny, seeds, more-seeds, interop, console, library, connectors, clients, cost]
+        stage: [test, lint, docs, features, api, growth, deny, seeds, more-seeds, interop, console, library, connectors, clients, cost, operator]
         options: [--init]
         # These create namespaces and mount file systems.
         include:

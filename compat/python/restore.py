@@ -102,7 +102,7 @@ class Cluster:
 
     def start(self, node: int, *more: str) -> None:
         with (self.folder / f"node-{node}.log").open("a") as log:
-            command = [self.binary, "server", str(self.file(node)), *more]
+            command = ["setpriv", "--pdeathsig", "KILL", self.binary, "server", str(self.file(node)), *more]
             self.processes[node] = subprocess.Popen(command, cwd=self.folder, stdout=log, stderr=log)
 
     def start_all(self, *more: str) -> None:

@@ -6,6 +6,7 @@ mod connectors;
 mod empty_disk;
 mod exactly_once;
 mod hangs;
+mod operator;
 mod queues;
 mod restore;
 mod services;
@@ -41,6 +42,8 @@ enum Command {
     EmptyDisk(empty_disk::EmptyDisk),
     /// Kill brokers and programs that use transactions: a copier, Kafka Streams, Connect, MirrorMaker 2, Flink
     ExactlyOnce(exactly_once::ExactlyOnce),
+    /// Run random sequences of an operator's commands on two clusters and a bucket, and check each claim of success
+    Operator(operator::OperatorChaos),
     /// Work through a queue with Rust and Java workers, while brokers and workers are killed: docs/benchmarks/queues.md
     Queues(queues::QueueChaos),
     /// Kill nodes while they make backups, delete all disks, restore onto fewer nodes, and compare every record
@@ -61,6 +64,7 @@ impl Chaos {
             Some(Command::Connectors(command)) => command.run(),
             Some(Command::EmptyDisk(command)) => command.run(),
             Some(Command::ExactlyOnce(command)) => command.run(),
+            Some(Command::Operator(command)) => command.run(),
             Some(Command::Queues(command)) => command.run(),
             Some(Command::Restore(command)) => command.run(),
             Some(Command::Services(command)) => command.run(),

@@ -16,30 +16,40 @@ pub struct RestoreChaos {
     /// How long nodes are killed before the last backup
     #[arg(long, default_value_t = 90)]
     seconds: u64,
+    /// Check instead that transfers and an exactly-once Streams application are restored with whole transactions
+    #[arg(long, conflicts_with = "seconds")]
+    transactions: bool,
 }
 
 impl RestoreChaos {
     pub fn run(&self) -> Result<()> {
-        subject::build(Kind::Barnabas)?;
-        let folder = std::path::absolute(root().join("target/chaos/restore"))?;
-        if folder.exists() {
-            fs::remove_dir_all(&folder)?;
+        if self.transactions {
+            return run_with_bucket("restore-transactions", "restore_transactions", &[]);
         }
-        let server = S3Server::start(&folder.join("s3"))?;
-        let mut command = launch::supervised(install::python()?);
-        command.arg(root().join("compat/python/restore.py"));
-        command.arg("--binary").arg(std::path::absolute(subject::binary()?)?).arg("--folder").arg(&folder);
-        command.args([
-            format!("--url=s3://{BUCKET}"),
-            format!("--setting=barnabas.backup.endpoint={}", server.endpoint()),
-            format!("--setting=barnabas.backup.access.key.id={ACCESS_KEY}"),
-            format!("--setting=barnabas.backup.secret.access.key={SECRET_KEY}"),
-            format!("--store-pid={}", server.process.id()),
-            format!("--port={}", free_ports(14)),
-            format!("--seconds={}", self.seconds),
-        ]);
-        let status = command.status()?;
-        ensure!(status.success(), "the restore has failed with {status}; see {}", folder.display());
-        Ok(())
+        run_with_bucket("restore", "restore", &[format!("--seconds={}", self.seconds)])
     }
+}
+
+/// Runs a module of `compat/python` with the binary, a bucket, 16 ports and the empty folder `target/chaos/NAME`.
+pub fn run_with_bucket(name: &str, module: &str, arguments: &[String]) -> Result<()> {
+    subject::build(Kind::Barnabas)?;
+    let folder = std::path::absolute(root().join("target/chaos").join(name))?;
+    if folder.exists() {
+        fs::remove_dir_all(&folder)?;
+    }
+    let server = S3Server::start(&folder.join("s3"))?;
+    let mut command = launch::supervised(install::python()?);
+    command.current_dir(root().join("compat/python")).args(["-m", module]);
+    command.arg("--binary").arg(std::path::absolute(subject::binary()?)?).arg("--folder").arg(&folder);
+    command.args([
+        format!("--url=s3://{BUCKET}"),
+        format!("--setting=barnabas.backup.endpoint={}", server.endpoint()),
+        format!("--setting=barnabas.backup.access.key.id={ACCESS_KEY}"),
+        format!("--setting=barnabas.backup.secret.access.key={SECRET_KEY}"),
+        format!("--store-pid={}", server.process.id()),
+        format!("--port={}", free_ports(16)),
+    ]);
+    let status = command.args(arguments).status()?;
+    ensure!(status.success(), "chaos {name} has failed with {status}; see {}", folder.display());
+    Ok(())
 }

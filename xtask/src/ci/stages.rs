@@ -209,6 +209,16 @@ pub const STAGES: &[Stage] = &[
                      --faults kill,pause,cut,disk,clock,saturate,rolling,move"],
     },
     Stage {
+        name: "operator",
+        about: "short sequences of an operator's commands, whose claims a client checks",
+        phase: Phase::Last,
+        needs: &[Python, Binary],
+        commands: &[
+            "xtask chaos operator -- --play tier,mirror,alter-copy,failover,follow,acl,promote",
+            "xtask chaos operator -- --first 3 --seeds 2 --steps 3",
+        ],
+    },
+    Stage {
         name: "console",
         about: "the console's pages in Chromium",
         phase: Phase::Last,

@@ -5,12 +5,13 @@ use anyhow::Result;
 use crate::support::connector_programs::{self, RECIPES};
 use crate::support::{install, shell};
 
-const SCRIPTS: [&str; 8] = [
+const SCRIPTS: [&str; 9] = [
     "bench/balancing/balancing.py",
     "bench/instructions",
     "bench/mirror/mirror.py",
     "bench/services/services.py",
     "compat/kafka-suite/score.py",
+    "compat/python/chaos_operator",
     "compat/python/cluster_mirror.py",
     "compat/python/restore.py",
     "compat/python/stall_shards.py",
