@@ -37,6 +37,7 @@ const TARGETS: &[(&str, Target<'static>, &str)] = &[
     ("quota", Test("rules"), ""),
     ("telemetry", Test("pushes"), ""),
     ("mirror-rules", Library, "fuzz"),
+    ("tools", Library, "apply::tests::fuzz_"),
     ("tiering", Library, "fuzz"),
     ("broker", Test("integration"), "fuzz::"),
     ("quorum", Test("integration"), "fuzz::"),

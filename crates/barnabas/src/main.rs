@@ -99,6 +99,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
     msk::install_signer(is_node || is_service);
     match short {
         services::COMMAND => services::run_child(),
+        services::apply::COMMAND => services::apply::run_child(),
         "server" | "server-start" => {
             arguments[0] = if short == "server" { "barnabas server" } else { "kafka-server-start.sh" }.into();
             node::start(arguments)

@@ -58,6 +58,9 @@ Short forms for the schema registry and Connect:
   schemas list|show|register|check|delete   for example: barnabas schemas register orders-value --file order.avsc
   connectors list|plugins|describe|create|update|pause|resume|stop|restart|delete
 
+Keep topics, users, quotas, ACLs, schemas and connectors in a file:
+  apply FILE [--dry-run]                    makes the cluster match it. apply --export prints such a file
+
 Copy another cluster with the same offsets, and switch over:
   mirror create|status|verify               for example: barnabas mirror create old --source HOST:PORT
   mirror freeze-acls                        stops copying ACLs, before a switch-over

@@ -16,7 +16,7 @@ use crate::output::{say, table};
 use crate::services::{self, CONNECT_URL};
 use crate::{ToolExit, connecting};
 
-const DEFAULT_URL: &str = "http://localhost:8083";
+pub const DEFAULT_URL: &str = "http://localhost:8083";
 /// A change waits for a rebalance. The workers give up after 90 s.
 const TIMEOUT: Duration = Duration::from_secs(100);
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
@@ -124,7 +124,7 @@ fn warnings(response: &Value) -> impl Iterator<Item = &str> {
     response["warnings"].as_array().into_iter().flatten().filter_map(Value::as_str)
 }
 
-fn warn(response: &Value) {
+pub fn warn(response: &Value) {
     for warning in warnings(response) {
         eprintln!("WARN {warning}");
     }
@@ -233,7 +233,7 @@ fn read_file(path: &str) -> Result<Value, ToolExit> {
 }
 
 /// Redirects are not followed, so a login reaches only the configured URL.
-struct Worker {
+pub struct Worker {
     client: Client,
     url: String,
     authorization: Option<String>,
@@ -241,7 +241,11 @@ struct Worker {
 
 impl Worker {
     fn new(parsed: &Parsed) -> Result<Worker, ToolExit> {
-        let properties = services::properties(parsed, "connect-url", CONNECT_URL, DEFAULT_URL)?;
+        Worker::from_properties(&services::properties(parsed, "connect-url", CONNECT_URL, DEFAULT_URL)?)
+    }
+
+    /// `properties` must have `connect.url`.
+    pub fn from_properties(properties: &Properties) -> Result<Worker, ToolExit> {
         let own = properties.iter().filter_map(|(key, value)| Some((key.strip_prefix("connect.")?, value)));
         let own: Properties = own.map(|(key, value)| (key.to_owned(), value.trim().to_owned())).collect();
         // Each worker passes requests on to the right one.
@@ -261,7 +265,7 @@ impl Worker {
         })
     }
 
-    fn call(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value, ToolExit> {
+    pub fn call(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value, ToolExit> {
         let url = &self.url;
         let mut request = Request::builder().method(method).uri(format!("{url}{path}"));
         request = request.header("content-type", "application/json");

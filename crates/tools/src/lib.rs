@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 mod acls;
 mod admin;
+pub mod apply;
 mod argparse;
 mod broker_api_versions;
 mod client_metrics;
@@ -174,6 +175,7 @@ const TOOLS: &[(&str, Main, ToolArguments)] = &[
 /// The tools behind those short forms that match none of Kafka's tools. They cannot be called by these names.
 const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
     ("acls-remove", acls::removal::main, ToolArguments::Options(&acls::removal::COMMAND_LINE)),
+    ("apply", apply::main, ToolArguments::Options(&apply::COMMAND_LINE)),
     ("broker", jobs::broker::main, ToolArguments::Options(&jobs::broker::COMMAND_LINE)),
     ("cluster-balance", jobs::balance::main, ToolArguments::Options(&jobs::balance::COMMAND_LINE)),
     ("connectors", connectors::main, ToolArguments::Options(&connectors::COMMAND_LINE)),

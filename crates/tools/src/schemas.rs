@@ -139,7 +139,7 @@ fn list(registry: &Registry, as_json: bool) -> Result<(), ToolExit> {
 }
 
 /// Asks as a registration would: against all versions that the subject's level covers.
-fn check(registry: &Registry, path: &str, schema: &Value) -> Result<Value, Error> {
+pub fn check(registry: &Registry, path: &str, schema: &Value) -> Result<Value, Error> {
     registry.call("POST", &format!("/compatibility{path}/versions?verbose=true"), Some(schema))
 }
 
@@ -179,7 +179,7 @@ fn request(parsed: &Parsed) -> Result<Value, ToolExit> {
     Ok(json!({ "schemaType": format.name(), "schema": text, "references": references }))
 }
 
-fn format_of(path: &str, text: &str) -> Option<Format> {
+pub fn format_of(path: &str, text: &str) -> Option<Format> {
     match path.rsplit('.').next()?.to_ascii_lowercase().as_str() {
         "avsc" | "avro" => Some(Format::Avro),
         "proto" => Some(Format::Protobuf),

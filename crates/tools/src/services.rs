@@ -39,13 +39,13 @@ pub fn properties(parsed: &Parsed, option: &str, key: &str, default: &str) -> Re
     Ok(properties)
 }
 
-fn with_url(parsed: &Parsed, option: &str, key: &str) -> Result<Properties, ToolExit> {
+pub fn with_url(parsed: &Parsed, option: &str, key: &str) -> Result<Properties, ToolExit> {
     let mut properties = connecting::all_properties(parsed.value("command-config")?)?;
     properties.extend(parsed.value(option)?.map(|url| (key.to_owned(), url.to_owned())));
     Ok(properties)
 }
 
-fn is_local(address: &str) -> bool {
+pub fn is_local(address: &str) -> bool {
     ["localhost:", "127.0.0.1:", "[::1]:"].iter().any(|start| address.starts_with(start))
 }
 
@@ -72,7 +72,7 @@ pub async fn registry_of_cluster(parsed: &Parsed, admin: &Admin) -> Result<Optio
 }
 
 /// Fails if the cluster has a registry whose URL cannot be known. Records would otherwise bypass their schemas.
-async fn registry_in_nodes(admin: &Admin, is_plain: bool) -> Result<Option<String>, ToolExit> {
+pub async fn registry_in_nodes(admin: &Admin, is_plain: bool) -> Result<Option<String>, ToolExit> {
     let mut has_registry = false;
     for broker in admin.metadata(Some(&[])).await?.brokers {
         // Many users may not read the configs of brokers.

@@ -75,7 +75,7 @@ fn mechanisms(parsed: &Parsed) -> Result<Vec<i8>, ToolExit> {
 }
 
 /// An empty list asks for all users. So does a null, but Kafka does not answer that one if it refuses the request.
-async fn users(admin: &Admin) -> Result<Users, Error> {
+pub async fn users(admin: &Admin) -> Result<Users, Error> {
     let response = admin.call(&DescribeUserScramCredentialsRequest { users: Some(Vec::new()) }).await?;
     Error::check(response.error_code, response.error_message.as_ref())?;
     Ok(response.results.into_iter().map(|one| (one.user.to_string(), one.credential_infos)).collect())
@@ -131,7 +131,7 @@ async fn remove(admin: &Admin, user: &str, mechanisms: &[i8]) -> Result<(), Tool
 }
 
 /// A request can change only one credential of a user.
-async fn alter(admin: &Admin, request: AlterUserScramCredentialsRequest) -> Result<(), Error> {
+pub async fn alter(admin: &Admin, request: AlterUserScramCredentialsRequest) -> Result<(), Error> {
     let response = admin.call(&request).await?;
     response.results.iter().try_for_each(|one| Error::check(one.error_code, one.error_message.as_ref()))
 }

@@ -1,12 +1,11 @@
 //! The properties files of a secured cluster. Apache Kafka and its tools can use them too.
 
+pub use tools::apply::NODE_USER;
+
 use super::plan::{AUTHORITY_FILE, Node, Plan};
 
 pub const MECHANISM: &str = "SCRAM-SHA-512";
 pub const ADMIN_USER: &str = "admin";
-/// The SCRAM user of all nodes, and the common name of their certificates. One name lets a node join later without a
-/// change of `super.users`.
-pub const NODE_USER: &str = "barnabas-node";
 
 pub fn of_node(plan: &Plan, node: &Node, password: &str) -> String {
     let voters: Vec<String> =

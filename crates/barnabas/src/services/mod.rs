@@ -1,6 +1,7 @@
 //! The services of a node: the console with the REST API, the schema registry, Connect, backups and mirrors. The node
 //! checks their settings and binds their listeners, and each runs in a child process of the same program (decision 0024).
 
+pub mod apply;
 mod child;
 mod memory;
 mod messages;

@@ -68,6 +68,7 @@ impl NodeServices {
         let (connect, connect_service) = NodeConnect::prepare(node)?.unzip();
         let connect_line = connect.as_ref().map(|connect| format!("Kafka Connect: {}", connect.url));
         let links = Links { registry: registry.for_console, connect, setup: self.console.setup };
+        super::apply::when_ready(node, &links);
         let (console_line, console_service) = self.console.prepare(node, links)?.unzip();
         let (backup_line, backup_service) = crate::backup::prepare(node)?.unzip();
         // They stop in this order, because Connect's converters may need the registry until the end.

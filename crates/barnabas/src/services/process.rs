@@ -109,7 +109,7 @@ impl Process {
 
 /// The link in /proc still leads to the running program after an upgrade has replaced the file. It is the second choice,
 /// because under an emulator it can start the emulator.
-fn own_program() -> PathBuf {
+pub fn own_program() -> PathBuf {
     let path = std::env::current_exe().ok().filter(|path| path.exists());
     path.unwrap_or_else(|| PathBuf::from("/proc/self/exe"))
 }

@@ -24,7 +24,7 @@ const ITERATIONS_MIN: i32 = 4096;
 pub const ITERATIONS: std::ops::RangeInclusive<i32> = ITERATIONS_MIN..=16384;
 const SALT_BYTES: usize = 24;
 
-fn mechanism(name: &str) -> Option<i8> {
+pub fn mechanism(name: &str) -> Option<i8> {
     MECHANISMS.iter().find(|(_, known)| *known == name).map(|(number, _)| *number)
 }
 

@@ -6,7 +6,7 @@ pub mod credentials;
 mod describe;
 mod entity;
 mod options;
-mod quotas;
+pub mod quotas;
 
 use std::process::ExitCode;
 

@@ -19,9 +19,9 @@ const EXACT: i8 = 0;
 const DEFAULT: i8 = 1;
 const ANY: i8 = 2;
 
-const CLIENT_QUOTAS: [&str; 4] =
+pub const CLIENT_QUOTAS: [&str; 4] =
     ["producer_byte_rate", "consumer_byte_rate", "request_percentage", "controller_mutation_rate"];
-const IP_QUOTAS: [&str; 1] = ["connection_creation_rate"];
+pub const IP_QUOTAS: [&str; 1] = ["connection_creation_rate"];
 
 /// Whether a config is a quota of users and clients.
 pub fn is_client_quota(config: &str) -> bool {

@@ -232,6 +232,10 @@ pub const FORMS: &[Form] = &[
     form("connectors", "stop", "connectors", &["--stop", "--connector", "{}"]).for_name("NAME...").about("Stops connectors and ends their tasks.", &[]),
     form("connectors", "restart", "connectors", &["--restart", "--connector", "{}"]).for_name("NAME...").about("Restarts connectors with their tasks.", &[]),
     form("connectors", "delete", "connectors", &["--delete", "--connector", "{}"]).for_name("NAME...").about("Deletes connectors. Their offsets remain.", &[]),
+    form("apply", "", "apply", &["--file", "{}"]).for_name("[FILE]").about(
+        "Makes topics, users, quotas, ACLs, schemas and connectors match a YAML or JSON file. FILE may be - for standard input.",
+        &["dry-run", "create-only", "delete", "export", "json", "schema-registry-url", "connect-url"],
+    ),
     form("profiles", "list", "profiles", &["--list"]).about("Lists the profiles.", &["json"]),
     form("profiles", "show", "profiles", &["--show", "--name", "{}"]).for_name("NAME")
         .about("Shows a profile without its secrets.", &["json"]),

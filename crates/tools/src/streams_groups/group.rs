@@ -105,10 +105,13 @@ pub fn deletable_topics(group: &DescribedGroup) -> Vec<String> {
 
 /// Whether Kafka Streams gives this name to an internal topic of the application.
 pub fn has_generated_name(topic: &str, application_id: &str) -> bool {
+    topic.starts_with(&format!("{application_id}-")) && has_generated_ending(topic)
+}
+
+pub fn has_generated_ending(topic: &str) -> bool {
     let endings = "-(changelog|repartition|subscription-(registration|response)-topic\
                    |KTABLE-FK-JOIN-SUBSCRIPTION-(REGISTRATION|RESPONSE)-[0-9]+-topic)$";
-    topic.starts_with(&format!("{application_id}-"))
-        && regex::Regex::new(endings).is_ok_and(|endings| endings.is_match(topic))
+    regex::Regex::new(endings).is_ok_and(|endings| endings.is_match(topic))
 }
 
 #[cfg(test)]

@@ -16,7 +16,7 @@ use crate::connecting::block_on;
 use crate::consumer_groups::{cluster, print_error};
 use crate::options::Parsed;
 
-pub use group::has_generated_name;
+pub use group::{has_generated_ending, has_generated_name};
 pub use options::COMMAND_LINE;
 
 pub fn main(arguments: Vec<String>) -> ExitCode {

@@ -42,9 +42,9 @@ pub struct Partition {
 }
 
 #[derive(Debug, Default)]
-struct Reassignment {
+pub struct Reassignment {
     adding: Vec<i32>,
-    removing: Vec<i32>,
+    pub removing: Vec<i32>,
 }
 
 pub async fn run(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
@@ -168,7 +168,7 @@ fn partition_of_metadata(
 }
 
 /// Reassignments in progress. Empty if the broker refuses to list them.
-async fn reassignments(admin: &Admin) -> BTreeMap<(String, i32), Reassignment> {
+pub async fn reassignments(admin: &Admin) -> BTreeMap<(String, i32), Reassignment> {
     let request = ListPartitionReassignmentsRequest { timeout_ms: 30_000, topics: None };
     let mut found = BTreeMap::new();
     let Ok(response) = admin.call(&request).await else { return found };

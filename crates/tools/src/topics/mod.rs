@@ -19,7 +19,7 @@ use crate::options::Parsed;
 use crate::output::say;
 
 pub use create::create_missing_topics;
-pub use describe::{Partition, selected};
+pub use describe::{Partition, reassignments, selected};
 pub use options::{COMMAND_LINE, check};
 
 pub fn main(arguments: Vec<String>) -> ExitCode {

@@ -1,5 +1,6 @@
 //! Tests the command line as a new user sees it: a binary outside the checkout, run from a shell.
 
+mod apply;
 mod backup;
 mod commands;
 mod connect;

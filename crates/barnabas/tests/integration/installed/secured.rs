@@ -4,10 +4,10 @@ use super::user::{Node, User, unused_ports, wait_until};
 
 const PLAIN: &str = "org.apache.kafka.common.security.plain.PlainLoginModule required";
 const SCRAM: &str = "org.apache.kafka.common.security.scram.ScramLoginModule required";
-const AS_ADMIN: &str = "export BARNABAS_COMMAND_CONFIG=admin.properties;";
+pub const AS_ADMIN: &str = "export BARNABAS_COMMAND_CONFIG=admin.properties;";
 
 /// Also writes `admin.properties` for the super user, and `alice.properties` for a user who does not exist yet.
-fn secured_node(user: &User) -> Node {
+pub fn secured_node(user: &User) -> Node {
     let (port, write) =
         (unused_ports(), |name: &str, text: String| std::fs::write(user.path(name), text).unwrap());
     let controller = port + 1;

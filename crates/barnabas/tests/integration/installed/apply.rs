@@ -1,0 +1,87 @@
+//! Tests `barnabas apply` and its run at startup.
+
+use super::secured::{AS_ADMIN, secured_node};
+use super::user::{User, unused_ports, wait_until};
+
+const SAMPLE: &str = include_str!("../../../../tools/testdata/cluster.yaml");
+
+#[test]
+fn a_node_creates_the_file_and_the_command_changes_it() {
+    let user = User::new();
+    let write = |text: &str| std::fs::write(user.path("cluster.yaml"), text).unwrap();
+    write(SAMPLE);
+    let port = unused_ports();
+    let node = user.start(&format!(
+        "env SHOP_PASSWORD=s3cr3t BARNABAS_APPLY_FILE=cluster.yaml KAFKA_CREATE_TOPICS=bad:x:1,extra:2:1:compact \
+         barnabas server --override super.users=User:ANONYMOUS --override group.initial.rebalance.delay.ms=0 \
+         --override authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer \
+         --override connect.listeners=http://127.0.0.1:{port} --override barnabas.schema.registry.listener=127.0.0.1:{}",
+        port + 1
+    ));
+    let connect = format!("--connect-url http://127.0.0.1:{port}");
+    wait_until(|| user.run(0, &format!("barnabas connectors list {connect}; true")).contains("archive"));
+    assert!(user.read(&format!("{}.out", node.port)).contains("\"bad:x:1\" is not NAME:PARTITIONS"));
+    let apply = |code, arguments: &str, part: &str| {
+        let server = format!("--bootstrap-server 127.0.0.1:{}", node.port);
+        let output = user.expect(
+            code,
+            &format!("SHOP_PASSWORD=s3cr3t barnabas apply {arguments} {server} {connect}"),
+            part,
+        );
+        assert!(!output.contains("s3cr3t"), "{output}");
+        output
+    };
+    apply(0, "cluster.yaml", "Nothing to change.");
+    let exported = apply(0, "--export", "- name: extra\n    partitions: 2");
+
+    // One impossible change prevents the possible ones.
+    let changed = SAMPLE.replace("7d", "1d").replace("1MiB", "2MiB").replace("orders.txt", "other.txt");
+    for (old, new, error) in [
+        ("partitions: 3", "partitions: 2", "partitions cannot be removed"),
+        ("Factor: 1", "Factor: 2", "topics alter orders --replication-factor 2"),
+        ("0.50", "much", "Invalid value much"),
+        (r#""S", "#, "", "not compatible"),
+        ("topics: orders", "tasks.max: many", "tasks.max"),
+    ] {
+        write(&changed.replace(old, new));
+        apply(1, "cluster.yaml", error);
+    }
+    write(&changed);
+    apply(0, "cluster.yaml --dry-run", "retention.ms: 604800000 -> 86400000");
+    write(&exported);
+    let delete_all = "cluster.yaml --delete topics,users,quotas,acls,schemas,connectors,configs";
+    assert_eq!(apply(0, delete_all, ""), "Nothing to change.\n");
+
+    write(&changed.replace("partitions: 3", "partitions: 4").replace(r#""L""#, r#""L", "XL""#));
+    apply(0, "cluster.yaml", "0 created, 4 updated, 0 deleted.");
+    let rest = "users: []\nquotas: []\nacls: []\nschemas: []\nconnectors: []\n...\n";
+    write("topics: [{name: orders}]\n");
+    apply(1, "cluster.yaml --delete topics", "three dots");
+    write(&format!("topics: []\n{rest}"));
+    apply(1, delete_all, "lists no topic");
+    write(&format!("topics: [{{name: orders}}]\n{rest}"));
+    apply(0, delete_all, "0 created, 1 updated, 12 deleted.");
+    apply(0, "--export", &format!("partitions: 4\n    replicationFactor: 1\n{rest}"));
+}
+
+#[test]
+fn passwords_are_compared_and_the_caller_keeps_its_access() {
+    let user = User::new();
+    let _node = secured_node(&user);
+    let file = "users: [{name: alice, password: {env: WORD}, mechanisms: SCRAM-SHA-256}]\n\
+                acls: [{principal: 'User:alice', cluster: true, operations: [Alter, DescribeConfigs]}]";
+    std::fs::write(user.path("alice.yaml"), file).unwrap();
+    let as_admin =
+        |password: &str| user.run(0, &format!("{AS_ADMIN} WORD='{password}' barnabas apply alice.yaml"));
+    assert!(as_admin("first").contains("3 created"));
+    assert!(as_admin("a b").contains("1 updated"));
+    wait_until(|| as_admin("a b") == "Nothing to change.\n");
+    let as_alice = "barnabas apply - --command-config alice.properties";
+    let output = user.expect(
+        0,
+        &format!("{as_alice} --delete users,acls <<< '{{users: [], acls: []}}'"),
+        "Nothing to change.",
+    );
+    assert_eq!(output.matches("your own access").count(), 3, "{output}");
+    user.expect(1, &format!("{as_alice} --create-only <<< 'topics: [name: orders]'"), "needs Describe");
+}

@@ -1,0 +1,23 @@
+//! `barnabas apply`: makes a cluster match a file, or writes such a file. Each kind of resource has a module that parses,
+//! reads, writes and exports it. `plan` compares all kinds in the same way, and `target` runs the steps.
+
+mod acls;
+mod command;
+mod connectors;
+mod file;
+mod plan;
+mod protection;
+mod quotas;
+mod report;
+mod resource;
+mod schemas;
+pub mod startup;
+mod target;
+#[cfg(test)]
+mod tests;
+mod topics;
+mod users;
+mod yaml;
+
+pub(crate) use command::{COMMAND_LINE, main};
+pub use users::NODE_USER;

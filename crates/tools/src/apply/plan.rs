@@ -1,0 +1,164 @@
+//! The difference between a file and a cluster, as a list of changes. It does no I/O.
+
+use std::collections::BTreeSet;
+
+use client::Properties;
+use serde::Serialize;
+use settings::secrets::HIDDEN;
+
+use super::protection::Protection;
+use super::resource::{Id, Kind, Resource, Resources};
+use super::{schemas, topics};
+
+/// What a run may do besides creating.
+#[derive(Default)]
+pub struct Scope {
+    pub only_creates: bool,
+    pub deletes: BTreeSet<Kind>,
+    pub deletes_configs: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Action {
+    Create,
+    Update,
+    Delete,
+    /// Writes secrets that cannot be compared. All other fields match.
+    Rewrite,
+    /// Leaves a difference, for the reason in the note.
+    Keep,
+}
+
+pub struct Change {
+    pub id: Id,
+    pub action: Action,
+    pub old: Properties,
+    /// All fields after the change, including those that stay.
+    pub new: Properties,
+    pub secrets: BTreeSet<String>,
+    pub note: Option<String>,
+    pub error: Option<String>,
+    pub is_done: bool,
+}
+
+impl Change {
+    fn new(id: &Id, action: Action, existing: Option<&Resource>) -> Change {
+        let Resource { fields, secrets, problem } = existing.cloned().unwrap_or_default();
+        Change {
+            id: id.clone(),
+            action,
+            old: fields,
+            new: Properties::new(),
+            secrets,
+            note: None,
+            error: problem,
+            is_done: false,
+        }
+    }
+
+    fn keep(id: &Id, note: String) -> Change {
+        Change { note: Some(note), ..Change::new(id, Action::Keep, None) }
+    }
+
+    /// The fields that differ, each with its new value, or None if it is removed.
+    pub fn fields(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+        let set = self.new.iter().filter(|(key, value)| self.old.get(*key) != Some(value));
+        let removed = self.old.keys().filter(|key| !self.new.contains_key(*key));
+        set.map(|(key, value)| (key.as_str(), Some(value.as_str())))
+            .chain(removed.map(|key| (key.as_str(), None)))
+    }
+
+    pub fn is_difference(&self) -> bool {
+        !matches!(self.action, Action::Keep | Action::Rewrite)
+    }
+
+    /// Records an error, which may quote a secret.
+    pub fn fail(&mut self, mut error: String) {
+        // Passwords of users are sent only as hashes, and a mask in known text would reveal one.
+        if self.id.kind() == Kind::Connectors {
+            for secret in
+                self.secrets.iter().filter_map(|key| self.new.get(key)).filter(|secret| !secret.is_empty())
+            {
+                error = error.replace(secret, HIDDEN);
+            }
+        }
+        self.error = Some(error);
+    }
+}
+
+/// The changes for the resources of one kind.
+pub fn changes(
+    wanted: &Resources,
+    existing: &Resources,
+    scope: &Scope,
+    protection: &Protection,
+) -> Vec<Change> {
+    let mut changes = Vec::new();
+    for (id, resource) in schemas::imports_first(wanted) {
+        changes.extend(compare(id, resource, existing.get(id), scope, protection));
+    }
+    for (id, resource) in schemas::imports_first(existing).into_iter().rev() {
+        if scope.deletes.contains(&id.kind()) && !wanted.contains_key(id) && !protection.is_internal(id) {
+            changes.push(match protection.reason_to_keep(id, resource) {
+                Some(reason) => Change::keep(id, format!("kept, because {reason}")),
+                None => Change::new(id, Action::Delete, Some(resource)),
+            });
+        }
+    }
+    changes
+}
+
+fn compare(
+    id: &Id,
+    wanted: &Resource,
+    existing: Option<&Resource>,
+    scope: &Scope,
+    protection: &Protection,
+) -> Option<Change> {
+    let mut change = Change::new(id, Action::Create, existing);
+    change.secrets.extend(wanted.secrets.iter().cloned());
+    change.new.clone_from(&wanted.fields);
+    let Some(existing) = existing else { return Some(change) };
+    let removes = match id.kind() {
+        Kind::Topics => scope.deletes_configs && !protection.is_internal(id),
+        Kind::Quotas | Kind::Schemas => scope.deletes_configs,
+        Kind::Users => {
+            scope.deletes.contains(&Kind::Users)
+                && !wanted.fields.is_empty()
+                && protection.reason_to_keep(id, existing).is_none()
+        }
+        // The keys of a connector only make sense together.
+        Kind::Connectors | Kind::Acls => true,
+    };
+    let mut unlisted = Vec::new();
+    for (key, value) in &existing.fields {
+        match wanted.fields.get(key) {
+            Some(given) if given != HIDDEN => continue,
+            Some(_) => {}
+            None if id.kind() == Kind::Topics && topics::COUNTS.contains(&key.as_str()) => {}
+            None if removes => continue,
+            None => unlisted.push(key.as_str()),
+        }
+        change.new.insert(key.clone(), value.clone());
+    }
+    let is_unknown = |key: &str| change.old.get(key).is_some_and(|old| old == HIDDEN);
+    let differing: Vec<&str> =
+        change.fields().filter(|(key, new)| new.is_none() || !is_unknown(key)).map(|(key, _)| key).collect();
+    // Without any field, it is not even known whether the resource exists.
+    if scope.only_creates && !existing.fields.is_empty() {
+        let note = format!("exists, and differs from the file in {}", differing.join(", "));
+        return (!differing.is_empty()).then(|| Change::keep(id, note));
+    }
+    change.action = if !differing.is_empty() || change.error.is_some() {
+        Action::Update
+    } else if change.old != change.new {
+        Action::Rewrite
+    } else {
+        Action::Keep
+    };
+    if !unlisted.is_empty() {
+        change.note = Some(format!("keeps {}, which the file does not list", unlisted.join(", ")));
+    }
+    (change.action != Action::Keep || change.note.is_some()).then_some(change)
+}

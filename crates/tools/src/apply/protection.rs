@@ -1,0 +1,169 @@
+//! What `--delete` must leave alone: whatever the nodes, the services, mirrors and the caller depend on.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use client::{Acl, AclOperation, AclPermission, Admin, ConfigResource, NodeId, Properties, ResourceType};
+use metadata::configs::{authorizer, topic};
+
+use super::resource::{Id, Kind, Lists, Resource};
+use super::{acls, schemas, users};
+use crate::ToolExit;
+use crate::streams_groups::has_generated_ending;
+
+const EVERYONE: &str = "User:*";
+
+#[derive(Default)]
+pub struct Protection {
+    /// The configs of each broker that are not secret.
+    nodes: Vec<Properties>,
+    /// The topics that mirrors write.
+    copies: BTreeSet<String>,
+    /// Each with the reason to keep it.
+    principals: BTreeMap<String, &'static str>,
+    /// The topics and subjects that the file's connectors and schemas name.
+    named: BTreeSet<Id>,
+}
+
+impl Protection {
+    pub async fn read(admin: &Admin) -> Result<Protection, ToolExit> {
+        let mut protection = Protection::default();
+        let metadata = admin.metadata(None).await?;
+        for broker in &metadata.brokers {
+            let configs = admin.describe_configs(&ConfigResource::Broker(NodeId(broker.node_id))).await?;
+            protection
+                .nodes
+                .push(configs.into_iter().filter_map(|(key, entry)| Some((key, entry.value?))).collect());
+        }
+        let copies = match (mirror::Destination { admin: admin.clone() }).copies().await {
+            // Apache Kafka has no mirrors.
+            Err(mirror::Error::Refused(_)) => BTreeMap::new(),
+            outcome => outcome?,
+        };
+        let topics = metadata.topics.iter().filter(|topic| copies.contains_key(&topic.topic_id));
+        protection.copies = topics.filter_map(|topic| Some(topic.name.as_ref()?.to_string())).collect();
+        Ok(protection)
+    }
+
+    /// Fails if the cluster does not tell enough to delete these kinds safely.
+    pub async fn for_deletion(
+        admin: &Admin,
+        caller: Option<&str>,
+        wanted: &Lists,
+        kinds: &BTreeSet<Kind>,
+    ) -> Result<Protection, ToolExit> {
+        let mut protection = Protection::read(admin).await.map_err(|stop| {
+            let need = "To see what the nodes use, --delete needs DescribeConfigs on the cluster";
+            ToolExit::error(format!("{need}: {}", stop.into_message()))
+        })?;
+        if kinds.contains(&Kind::Users) && protection.nodes.iter().any(hides_its_user) {
+            return Err(ToolExit::error(
+                "The nodes authenticate with SCRAM, and their configs do not tell as which user. Leave users out of \
+                 --delete, and use: barnabas users remove",
+            ));
+        }
+        if kinds.contains(&Kind::Acls) && !protection.copies.is_empty() {
+            return Err(ToolExit::error(
+                "A mirror copies into this cluster, and may own some ACLs. Leave acls out of --delete, and use: barnabas \
+                 acls remove",
+            ));
+        }
+        if kinds.contains(&Kind::Users) || kinds.contains(&Kind::Acls) {
+            protection.add_principals(acls::read(admin, false).await?.keys().filter_map(Id::acl), caller);
+        }
+        for (id, resource) in wanted.values().flatten() {
+            protection.named.extend(schemas::imports(id, resource));
+            if id.kind() == Kind::Connectors {
+                let lists = resource.fields.iter().filter(|(key, _)| key.contains("topic"));
+                let names = lists.flat_map(|(_, list)| list.split(','));
+                protection.named.extend(names.map(|name| Id::Topic(name.trim().to_owned())));
+            }
+        }
+        Ok(protection)
+    }
+
+    pub fn add_principals<'a>(&mut self, acls: impl Iterator<Item = &'a Acl>, caller: Option<&str>) {
+        use AclOperation::{All, Alter, ClusterAction, Write};
+        for acl in acls.filter(|acl| acl.permission == AclPermission::Allow) {
+            let name = &acl.resource.name;
+            let is_of_service =
+                self.is_of_service(name) || name.contains("connect") && is_named_as_state(name);
+            let reason = match (acl.resource.resource_type, acl.operation) {
+                (ResourceType::Cluster, All | ClusterAction) => "the principal has the rights of a node",
+                // Only a super user can delete ACLs without this right.
+                (ResourceType::Cluster, Alter) if caller.is_none() || acl.principal == EVERYONE => {
+                    "it may be your own access"
+                }
+                (ResourceType::Topic, All | Write) if is_of_service => {
+                    "the principal writes a topic of a service"
+                }
+                _ => continue,
+            };
+            self.principals.insert(acl.principal.clone(), reason);
+        }
+        for principal in self.nodes.iter().flat_map(authorizer::super_users) {
+            self.principals.insert(principal.to_owned(), "the principal is a super user");
+        }
+        self.principals.extend(caller.map(|name| (format!("User:{name}"), "it is your own access")));
+    }
+
+    fn is_of_service(&self, name: &str) -> bool {
+        self.nodes.iter().chain([&Properties::new()]).any(|node| topic::is_of_service(name, node))
+    }
+
+    /// Whether the cluster itself certainly owns a resource. It is neither exported nor deleted.
+    pub fn is_internal(&self, id: &Id) -> bool {
+        match id {
+            Id::Topic(name) => {
+                name.starts_with("__") || self.is_of_service(name) || self.copies.contains(name)
+            }
+            Id::User(name) => name == users::NODE_USER,
+            _ => false,
+        }
+    }
+
+    pub fn reason_to_keep(&self, id: &Id, resource: &Resource) -> Option<&'static str> {
+        let is_compacted = resource.fields.get("cleanup.policy").is_some_and(|policy| policy == "compact");
+        match id {
+            _ if self.named.contains(id) => Some("a connector or schema in the file names it"),
+            Id::Topic(name) if is_compacted && is_named_as_state(name) => {
+                Some("Kafka Connect may keep its state there")
+            }
+            Id::Topic(name) => self.reason_for_topic(name),
+            Id::Schema(subject) => {
+                self.reason_for_topic(subject.strip_suffix("-value").or(subject.strip_suffix("-key"))?)
+            }
+            Id::User(name) => self.principals.get(&format!("User:{name}")).copied(),
+            Id::Acl(acl) => self.principals.get(&acl.principal).copied(),
+            Id::Quota(_) | Id::Connector(_) => None,
+        }
+    }
+
+    fn reason_for_topic(&self, name: &str) -> Option<&'static str> {
+        if name.starts_with('_') {
+            Some("names with a leading underscore belong to services")
+        } else if has_generated_ending(name) {
+            Some("it has a name that Kafka Streams generates")
+        } else if self.copies.contains(name)
+            || matches!(name.rsplit('.').next(), Some("internal" | "heartbeats"))
+        {
+            Some("a mirror or MirrorMaker may use it")
+        } else {
+            None
+        }
+    }
+}
+
+/// Workers do not tell the names of their topics, but nearly everyone follows Kafka's examples.
+fn is_named_as_state(topic: &str) -> bool {
+    ["config", "offset", "status"].iter().any(|word| topic.to_ascii_lowercase().contains(word))
+}
+
+/// A node's own user is a secret. It can be narrowed down only if it needs rights, and the super users are known.
+fn hides_its_user(node: &Properties) -> bool {
+    let value = |key: &str| node.get(key).map_or("", String::as_str);
+    let mechanisms = ["sasl.mechanism.inter.broker.protocol", "sasl.mechanism.controller.protocol"];
+    let needs_rights =
+        !value(authorizer::CLASS_NAME).is_empty() && value(authorizer::ALLOW_EVERYONE) != "true";
+    let is_known = needs_rights && node.contains_key(authorizer::SUPER_USERS);
+    !is_known && mechanisms.iter().any(|key| value(key).starts_with("SCRAM"))
+}

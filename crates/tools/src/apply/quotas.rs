@@ -1,0 +1,101 @@
+//! Quotas of users, client ids and IP addresses. Each field is a limit.
+
+use std::collections::BTreeMap;
+
+use client::{Admin, Error, Properties};
+use protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
+use protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
+use serde_json::{Value, json};
+use text::Fault;
+
+use super::plan::Change;
+use super::resource::{Id, Resource, Resources};
+use super::yaml::Node;
+use crate::configs::quotas::{CLIENT_QUOTAS, IP_QUOTAS};
+use crate::units;
+
+/// The names by their keys in a file.
+pub type Entity = BTreeMap<&'static str, String>;
+
+/// Each type's name in a file and in the protocol.
+const TYPES: [(&str, &str); 3] = [("user", "user"), ("clientId", "client-id"), ("ip", "ip")];
+const DEFAULT: &str = "<default>";
+
+pub fn parse(item: &Node) -> Result<(Id, Resource), Fault> {
+    item.check_keys(&["user", "clientId", "ip", "config"])?;
+    let mut entity = Entity::new();
+    for (key, _) in TYPES {
+        if let Some(node) = item.get(key) {
+            entity.insert(key, node.name()?.to_owned());
+        }
+    }
+    let config = item.required("config")?;
+    match (entity.contains_key("ip"), entity.len()) {
+        (true, 1) => config.check_keys(&IP_QUOTAS)?,
+        (false, 1..) => config.check_keys(&CLIENT_QUOTAS)?,
+        _ => return Err(item.fault("a quota needs user, clientId or both, or else ip")),
+    }
+    let mut fields = Properties::new();
+    for (key, node) in config.entries()? {
+        let mut limit = node.text()?.parse::<f64>().ok();
+        if limit.is_none() && key.ends_with("byte_rate") {
+            limit = Some(units::size_bytes(node.text()?).map_err(|reason| node.fault(reason))? as f64);
+        }
+        let limit = limit.filter(|limit| limit.is_finite() && *limit >= 0.0);
+        fields
+            .insert(key.clone(), limit.ok_or_else(|| node.fault("expected a positive number"))?.to_string());
+    }
+    if fields.is_empty() {
+        Err(config.fault("a quota needs a limit"))
+    } else {
+        Ok((Id::Quota(entity), fields.into()))
+    }
+}
+
+pub fn name(entity: &Entity) -> String {
+    entity.iter().rev().map(|(key, name)| format!("{key}={name}")).collect::<Vec<_>>().join(" ")
+}
+
+pub fn export(entity: &Entity, resource: &Resource) -> Value {
+    let mut item = json!(entity);
+    item["config"] = json!(resource.fields);
+    item
+}
+
+pub async fn read(admin: &Admin) -> Result<Resources, Error> {
+    let response = admin.call(&DescribeClientQuotasRequest { components: Vec::new(), strict: false }).await?;
+    Error::check(response.error_code, response.error_message.as_ref())?;
+    let mut found = Resources::new();
+    for entry in response.entries.unwrap_or_default() {
+        let mut entity = Entity::new();
+        for (key, entity_type) in TYPES {
+            let part = entry.entity.iter().find(|part| part.entity_type == entity_type);
+            entity.extend(part.map(|part| (key, part.entity_name.as_deref().unwrap_or(DEFAULT).to_owned())));
+        }
+        let limits: Properties =
+            entry.values.iter().map(|limit| (limit.key.to_string(), limit.value.to_string())).collect();
+        found.insert(Id::Quota(entity), limits.into());
+    }
+    Ok(found)
+}
+
+pub async fn write(
+    admin: &Admin,
+    entity: &Entity,
+    change: &Change,
+    validate_only: bool,
+) -> Result<(), Error> {
+    let mut entry = EntryData::default();
+    for (key, entity_type) in TYPES {
+        if let Some(name) = entity.get(key) {
+            let entity_name = (name != DEFAULT).then(|| name.as_str().into());
+            entry.entity.push(EntityData { entity_type: entity_type.into(), entity_name });
+        }
+    }
+    for (key, limit) in change.fields() {
+        let value = limit.and_then(|limit| limit.parse().ok()).unwrap_or_default();
+        entry.ops.push(OpData { key: key.into(), value, remove: limit.is_none() });
+    }
+    let response = admin.call(&AlterClientQuotasRequest { entries: vec![entry], validate_only }).await?;
+    response.entries.iter().try_for_each(|entry| Error::check(entry.error_code, entry.error_message.as_ref()))
+}

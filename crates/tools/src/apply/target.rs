@@ -1,0 +1,237 @@
+//! The cluster with its services, and the steps of a run: plan, check, write, and confirm.
+
+use std::time::{Duration, Instant};
+
+use barnabas_schema_client::Registry;
+use client::{AclFilter, AclPermission, Admin, Properties};
+
+use super::plan::{self, Action, Change, Scope};
+use super::protection::Protection;
+use super::resource::{Id, Kind, Lists, Resources};
+use super::{acls, connectors, quotas, schemas, topics, users};
+use crate::ToolExit;
+use crate::connectors::Worker;
+use crate::services::{self, CONNECT_URL, REGISTRY_URL};
+
+/// Brokers learn of a change a moment after the controller has confirmed it.
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(30);
+/// A controller writes at most 10,000 records for one request.
+const ACLS_PER_REQUEST: usize = 1000;
+
+pub struct Target {
+    pub admin: Admin,
+    pub scope: Scope,
+    pub protection: Protection,
+    properties: Properties,
+    registry: Option<Registry>,
+    worker: Option<Worker>,
+}
+
+impl Target {
+    /// `properties` are those of the client, with the keys of the services.
+    pub fn new(admin: Admin, properties: Properties, scope: Scope) -> Target {
+        Target { admin, scope, protection: Protection::default(), properties, registry: None, worker: None }
+    }
+
+    fn protocol(&self) -> String {
+        self.properties.get("security.protocol").map_or("PLAINTEXT", |name| name.trim()).to_uppercase()
+    }
+
+    /// The caller's user name. With a certificate, a token or Kerberos, only the brokers know it.
+    pub fn caller(&self) -> Option<String> {
+        match self.protocol().as_str() {
+            "PLAINTEXT" => Some("ANONYMOUS".to_owned()),
+            "SSL" => None,
+            _ if self.properties.get("sasl.jaas.config")?.contains("tokenauth") => None,
+            _ => {
+                let login = sasl::user_info(&client::resolve_properties(&self.properties).ok()?.0).ok()?;
+                // With a second colon, the end of the name is not known.
+                let (name, _) = login.split_once(':').filter(|(_, rest)| !rest.contains(':'))?;
+                Some(name.to_owned())
+            }
+        }
+    }
+
+    /// Finds the service that a kind needs, and returns false if there is none. A service on this machine may belong to
+    /// another cluster, so none is taken on trust.
+    pub async fn find_service(&mut self, kind: Kind) -> Result<bool, ToolExit> {
+        if kind == Kind::Schemas && self.registry.is_none() {
+            if !self.properties.contains_key(REGISTRY_URL) {
+                let found = services::registry_in_nodes(&self.admin, self.protocol() == "PLAINTEXT").await;
+                let Ok(Some(url)) = found else { return Ok(false) };
+                self.properties.insert(REGISTRY_URL.to_owned(), url);
+            }
+            self.registry = Some(services::registry(&self.properties)?);
+        }
+        if kind == Kind::Connectors && self.worker.is_none() {
+            if !self.properties.contains_key(CONNECT_URL) {
+                if !self.has_local_worker().await? {
+                    return Ok(false);
+                }
+                self.properties.insert(CONNECT_URL.to_owned(), crate::connectors::DEFAULT_URL.to_owned());
+            }
+            self.worker = Some(Worker::from_properties(&self.properties)?);
+        }
+        Ok(true)
+    }
+
+    async fn has_local_worker(&self) -> Result<bool, ToolExit> {
+        if !self.admin.cluster.config().bootstrap_servers.iter().all(|server| services::is_local(server)) {
+            return Ok(false);
+        }
+        let Some(id) = self.admin.metadata(Some(&[])).await?.cluster_id else { return Ok(false) };
+        let worker = Worker::from_properties(
+            &[(CONNECT_URL.to_owned(), crate::connectors::DEFAULT_URL.to_owned())].into(),
+        )?;
+        Ok(worker.call("GET", "/", None).is_ok_and(|about| about["kafka_cluster_id"] == id.as_str()))
+    }
+
+    fn registry(&self) -> Result<&Registry, ToolExit> {
+        self.registry.as_ref().ok_or_else(|| {
+            ToolExit::error("no schema registry was found. Name it with --schema-registry-url")
+        })
+    }
+
+    fn worker(&self) -> Result<&Worker, ToolExit> {
+        self.worker
+            .as_ref()
+            .ok_or_else(|| ToolExit::error("no Connect worker was found. Name it with --connect-url"))
+    }
+
+    /// Reads at least the wanted resources, or all of the kind.
+    pub async fn read(&self, kind: Kind, wanted: &Resources, all: bool) -> Result<Resources, ToolExit> {
+        let found = match kind {
+            Kind::Topics => {
+                topics::read(&self.admin, wanted, all || self.scope.deletes_configs).await.map_err(Into::into)
+            }
+            Kind::Users => users::read(&self.admin).await.map_err(Into::into),
+            Kind::Quotas => quotas::read(&self.admin).await.map_err(Into::into),
+            Kind::Acls => acls::read(&self.admin, !wanted.is_empty()).await,
+            Kind::Schemas => self.registry().and_then(|registry| Ok(schemas::read(registry, wanted, all)?)),
+            Kind::Connectors => self.worker().and_then(|worker| connectors::read(worker, wanted, all)),
+        };
+        found.map_err(|stop| {
+            ToolExit::error(format!("Cannot read the {}: {}", kind.key(), stop.into_message()))
+        })
+    }
+
+    /// The changes in the order in which they are made. Each has an error if the cluster would refuse it.
+    pub async fn plan(&mut self, lists: &Lists) -> Result<Vec<Change>, ToolExit> {
+        let mut changes = Vec::new();
+        for (&kind, wanted) in lists {
+            let deletes = self.scope.deletes.contains(&kind);
+            if wanted.is_empty() && !deletes {
+                continue;
+            }
+            self.find_service(kind).await?;
+            let mut existing = self.read(kind, wanted, deletes).await?;
+            if kind == Kind::Users && self.protocol().starts_with("SASL") && !self.scope.only_creates {
+                users::compare_passwords(&self.admin, wanted, &mut existing).await?;
+            }
+            changes.extend(plan::changes(wanted, &existing, &self.scope, &self.protection));
+        }
+        let caller = self.caller().map(Id::User);
+        changes.sort_by_key(|change| {
+            // Nobody gets more access in between, and the caller's password stays valid until the end.
+            let allows = change.id.acl().is_some_and(|acl| acl.permission == AclPermission::Allow);
+            let rank = 2 * change.id.kind() as i8 + i8::from(allows);
+            let deletes = change.action == Action::Delete;
+            (Some(&change.id) == caller.as_ref(), deletes, if deletes { -rank } else { rank })
+        });
+        for index in 0..changes.len() {
+            let (earlier, rest) = changes.split_at_mut(index);
+            let change = &mut rest[0];
+            if change.error.is_none()
+                && let Err(stop) = self.check(change, earlier).await
+            {
+                change.fail(stop.into_message());
+            }
+        }
+        Ok(changes)
+    }
+
+    async fn check(&self, change: &mut Change, earlier: &[Change]) -> Result<(), ToolExit> {
+        match &change.id {
+            _ if change.action == Action::Keep => Ok(()),
+            Id::User(name) => users::check(name, change).and(acls::check_right(&self.admin).await),
+            Id::Acl(_) => acls::check_right(&self.admin).await,
+            Id::Quota(entity) => Ok(quotas::write(&self.admin, entity, change, true).await?),
+            _ if change.action == Action::Delete => Ok(()),
+            Id::Topic(name) => topics::write(&self.admin, name, change, true).await,
+            Id::Schema(subject) => schemas::check(self.registry()?, subject, change, earlier),
+            Id::Connector(name) => {
+                change.secrets.extend(connectors::secrets(self.worker()?, &change.new));
+                connectors::check(self.worker()?, name, change)
+            }
+        }
+    }
+
+    /// Makes the changes that have no error. It stops at a failure, because a deletion may rely on an earlier change.
+    pub async fn write(&self, changes: &mut [Change]) {
+        let mut due: Vec<_> = changes
+            .iter_mut()
+            .filter(|change| change.action != Action::Keep && change.error.is_none())
+            .collect();
+        // ACLs go together: with allow.everyone.if.no.acl.found, the first one on a resource locks all others out.
+        let groups = due.chunk_by_mut(|left, right| {
+            left.action == right.action && left.id.acl().and(right.id.acl()).is_some()
+        });
+        for batch in groups.flat_map(|group| group.chunks_mut(ACLS_PER_REQUEST)) {
+            let outcome = self.write_batch(batch).await;
+            for change in batch {
+                match &outcome {
+                    Ok(()) => change.is_done = true,
+                    Err(stop) => change.fail(stop.clone().into_message()),
+                }
+            }
+            if outcome.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn write_batch(&self, batch: &[&mut Change]) -> Result<(), ToolExit> {
+        let change = &*batch[0];
+        let acls = batch.iter().filter_map(|change| change.id.acl().cloned());
+        match &change.id {
+            Id::Topic(name) => topics::write(&self.admin, name, change, false).await?,
+            Id::User(name) => users::write(&self.admin, name, change).await?,
+            Id::Quota(entity) => quotas::write(&self.admin, entity, change, false).await?,
+            Id::Acl(_) if change.action == Action::Create => {
+                self.admin.create_acls(&Vec::from_iter(acls)).await?
+            }
+            Id::Acl(_) => drop(self.admin.delete_acls(&Vec::from_iter(acls.map(AclFilter::from))).await?),
+            Id::Schema(subject) => schemas::write(self.registry()?, subject, change)?,
+            Id::Connector(name) => connectors::write(self.worker()?, name, change)?,
+        }
+        Ok(())
+    }
+
+    /// Reads the changed kinds until they match the file.
+    pub async fn confirm(&self, lists: &Lists, changes: &[Change]) -> Result<(), ToolExit> {
+        for (&kind, wanted) in lists {
+            if !changes.iter().any(|change| change.id.kind() == kind && change.is_difference()) {
+                continue;
+            }
+            let deadline = Instant::now() + CONFIRM_TIMEOUT;
+            for attempt in 0.. {
+                match self.compare(kind, wanted).await {
+                    Ok(()) => break,
+                    Err(stop) if Instant::now() >= deadline => return Err(stop),
+                    Err(_) => tokio::time::sleep(self.admin.cluster.config().backoff(attempt)).await,
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn compare(&self, kind: Kind, wanted: &Resources) -> Result<(), ToolExit> {
+        let existing = self.read(kind, wanted, self.scope.deletes.contains(&kind)).await?;
+        let changes = plan::changes(wanted, &existing, &self.scope, &self.protection);
+        let Some(Change { id, error, .. }) = changes.into_iter().find(Change::is_difference) else {
+            return Ok(());
+        };
+        let reason = error.unwrap_or_else(|| "another client may have changed it. See --dry-run".to_owned());
+        Err(ToolExit::error(format!("The changes were accepted, but {id} does not match the file: {reason}")))
+    }
+}

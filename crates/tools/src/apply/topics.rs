@@ -1,0 +1,221 @@
+//! Topics. Their fields are the two counts and their own configs, without the throttles that reassignments manage.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use client::{Admin, ConfigChange, ConfigResource, Error, ErrorCode, Properties};
+use protocol::messages::create_partitions_request::CreatePartitionsTopic;
+use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest};
+use serde_json::{Value, json};
+use text::Fault;
+
+use super::plan::{Action, Change};
+use super::resource::{Id, Resource, Resources};
+use super::yaml::{Content, Node};
+use crate::{ToolExit, units};
+
+pub const PARTITIONS: &str = "partitions";
+pub const REPLICAS: &str = "replicationFactor";
+pub const COUNTS: [&str; 2] = [PARTITIONS, REPLICAS];
+/// The `config_source` of a topic's own value.
+const OWN_CONFIG: i8 = 1;
+const TIMEOUT_MS: i32 = 30_000;
+const THROTTLED_ATTEMPTS: usize = 120;
+
+fn is_throttle(key: &str) -> bool {
+    key.ends_with(".replication.throttled.replicas")
+}
+
+pub fn parse(item: &Node) -> Result<(Id, Resource), Fault> {
+    item.check_keys(&["name", PARTITIONS, REPLICAS, "config"])?;
+    let name = item.required("name")?.text()?;
+    metadata::configs::topic::validate_name(name).map_err(|reason| item.fault(reason))?;
+    let mut fields = Properties::new();
+    for (key, max) in [(PARTITIONS, i32::MAX), (REPLICAS, i16::MAX.into())] {
+        if let Some(node) = item.get(key) {
+            fields.insert(key.to_owned(), node.count(max)?.to_string());
+        }
+    }
+    for (key, node) in item.get("config").map(Node::entries).transpose()?.into_iter().flatten() {
+        if COUNTS.contains(&key.as_str()) || key.contains('=') {
+            return Err(node.fault(format!("{key} is not a config")));
+        }
+        if is_throttle(key) {
+            return Err(node.fault(format!("reassignments set and remove {key}. Leave it out")));
+        }
+        let value = match &node.content {
+            Content::List(items) => items.iter().map(Node::text).collect::<Result<Vec<_>, _>>()?.join(","),
+            _ => node.text()?.to_owned(),
+        };
+        // `60.000` may be sixty thousand, and a retention that is too short loses records.
+        if (key.ends_with(".ms") || key.ends_with(".bytes")) && value.ends_with(".000") {
+            return Err(node.fault("write the number without separators"));
+        }
+        let config = units::in_config(&format!("{key}={value}")).map_err(|reason| node.fault(reason))?;
+        fields.insert(key.clone(), canonical(&config[key.len() + 1..]));
+    }
+    Ok((Id::Topic(name.to_owned()), fields.into()))
+}
+
+/// One spelling for values that brokers take as equal. Helm writes large numbers with an exponent.
+fn canonical(value: &str) -> String {
+    let value = value.trim();
+    match (value.parse::<i64>(), value.parse::<f64>()) {
+        (Ok(number), _) => number.to_string(),
+        // Larger numbers would be rounded.
+        (_, Ok(number)) if number.abs() < 9e15 => number.to_string(),
+        _ if value.to_ascii_lowercase().parse::<bool>().is_ok() => value.to_ascii_lowercase(),
+        _ => value.split(',').map(str::trim).collect::<Vec<_>>().join(","),
+    }
+}
+
+pub fn export(name: &str, resource: &Resource) -> Value {
+    let mut item = json!({ "name": name });
+    let mut config = resource.fields.clone();
+    for key in COUNTS {
+        // Partitions with different numbers of replicas have no common factor.
+        if let Some(count) = config.remove(key).and_then(|text| text.parse::<i32>().ok()) {
+            item[key] = count.into();
+        }
+    }
+    if !config.is_empty() {
+        item["config"] = json!(config);
+    }
+    item
+}
+
+pub async fn read(admin: &Admin, wanted: &Resources, all: bool) -> Result<Resources, Error> {
+    // Only a request by name tells a topic that the caller may not see from one that is missing.
+    let names: Vec<String> = wanted.keys().map(Id::name).collect();
+    let mut topics = admin.metadata(Some(&Vec::from_iter(names.iter().map(String::as_str)))).await?.topics;
+    if all {
+        topics.extend(admin.metadata(None).await?.topics);
+    }
+    topics.retain(|topic| ErrorCode::from(topic.error_code) != ErrorCode::UnknownTopicOrPartition);
+    let configs = admin
+        .topic_configs(BTreeSet::from_iter(topics.iter().filter_map(|topic| topic.name.as_deref())))
+        .await?;
+    let moves = crate::topics::reassignments(admin).await;
+    let mut found = Resources::new();
+    for topic in &topics {
+        let name = topic.name.as_deref().unwrap_or_default();
+        let id = Id::Topic(name.to_owned());
+        let lists_configs = wanted
+            .get(&id)
+            .is_some_and(|topic| topic.fields.keys().any(|key| !COUNTS.contains(&key.as_str())));
+        let resource = found.entry(id).or_default();
+        if let Err(error) = Error::check(topic.error_code, None) {
+            resource.problem = Some(format!("cannot describe it, which needs Describe: {error}"));
+            continue;
+        }
+        let mut factors = BTreeSet::new();
+        for partition in &topic.partitions {
+            let leaving = moves
+                .get(&(name.to_owned(), partition.partition_index))
+                .map_or(&[][..], |moving| &moving.removing);
+            factors.insert(
+                partition.replica_nodes.iter().filter(|node| !leaving.contains(node)).count().to_string(),
+            );
+        }
+        resource.fields.insert(PARTITIONS.to_owned(), topic.partitions.len().to_string());
+        resource.fields.insert(REPLICAS.to_owned(), Vec::from_iter(factors).join(" and "));
+        match configs.get(name) {
+            Some(Ok(configs)) => {
+                for config in configs
+                    .iter()
+                    .filter(|config| config.config_source == OWN_CONFIG && !is_throttle(&config.name))
+                {
+                    resource.fields.extend(
+                        config.value.as_deref().map(|value| (config.name.to_string(), canonical(value))),
+                    );
+                }
+            }
+            Some(Err(error)) if all || lists_configs => {
+                resource.problem =
+                    Some(format!("cannot read its configs, which needs DescribeConfigs: {error}"));
+            }
+            _ => {}
+        }
+    }
+    Ok(found)
+}
+
+fn count<T: std::str::FromStr>(fields: &Properties, key: &str) -> Option<T> {
+    fields.get(key)?.parse().ok()
+}
+
+pub async fn write(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), ToolExit> {
+    if change.action == Action::Update {
+        if count::<i32>(&change.new, PARTITIONS) < count(&change.old, PARTITIONS) {
+            return Err(ToolExit::error(
+                "partitions cannot be removed. Correct the file, or use a new topic",
+            ));
+        }
+        if let Some((_, Some(factor))) = change.fields().find(|(key, _)| *key == REPLICAS) {
+            return Err(ToolExit::error(format!(
+                "another replication factor moves data. First run: barnabas topics alter {name} --replication-factor {factor}"
+            )));
+        }
+    }
+    for (key, value) in change.fields() {
+        if validate_only
+            && let Some(warning) = units::short_retention(&format!("{key}={}", value.unwrap_or_default()))
+        {
+            eprintln!("WARN topic {name}: {warning}");
+        }
+    }
+    for _ in 1..THROTTLED_ATTEMPTS {
+        match send(admin, name, change, validate_only).await {
+            Err(Error::Broker(ErrorCode::ThrottlingQuotaExceeded, _)) => {
+                tokio::time::sleep(Duration::from_secs(1)).await
+            }
+            outcome => return Ok(outcome?),
+        }
+    }
+    Ok(send(admin, name, change, validate_only).await?)
+}
+
+async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), Error> {
+    let configs = change.fields().filter(|(key, _)| !COUNTS.contains(key));
+    let partitions = count(&change.new, PARTITIONS).unwrap_or(-1);
+    if change.action == Action::Delete {
+        return admin.delete_topics(&[name.to_owned()]).await;
+    }
+    if change.action == Action::Create {
+        let topics = vec![CreatableTopic {
+            name: name.into(),
+            num_partitions: partitions,
+            replication_factor: count(&change.new, REPLICAS).unwrap_or(-1),
+            assignments: Vec::new(),
+            configs: configs
+                .map(|(key, value)| CreatableTopicConfig { name: key.into(), value: value.map(Into::into) })
+                .collect(),
+        }];
+        let response =
+            admin.call(&CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only }).await?;
+        // If another client was faster, the comparison after the changes shows whether its topic matches.
+        let mut results = response
+            .topics
+            .iter()
+            .filter(|topic| ErrorCode::from(topic.error_code) != ErrorCode::TopicAlreadyExists);
+        return results.try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()));
+    }
+    // The configs come first, because more partitions cannot be undone.
+    let configs: Vec<_> = configs
+        .map(|(key, value)| value.map_or(ConfigChange::delete(key), |value| ConfigChange::set(key, value)))
+        .collect();
+    let topic = ConfigResource::Topic(name.to_owned());
+    match validate_only {
+        _ if configs.is_empty() => {}
+        true => admin.validate_configs(&topic, &configs).await?,
+        false => admin.alter_configs(&topic, &configs).await?,
+    }
+    if count(&change.old, PARTITIONS) == Some(partitions) {
+        return Ok(());
+    }
+    let topics = vec![CreatePartitionsTopic { name: name.into(), count: partitions, assignments: None }];
+    let response =
+        admin.call(&CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only }).await?;
+    response.results.iter().try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()))
+}

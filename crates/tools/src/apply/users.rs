@@ -1,0 +1,115 @@
+//! SCRAM users. Each field is a mechanism with its password. Brokers do not return passwords, so a login compares them.
+
+use client::{Admin, Cluster, Error, ErrorCode};
+use protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
+use protocol::messages::describe_user_scram_credentials_request::UserName;
+use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use settings::secrets::HIDDEN;
+use text::Fault;
+
+use super::file::{self, ReadSource};
+use super::plan::{Action, Change};
+use super::resource::{Id, Resource, Resources};
+use super::yaml::Node;
+use crate::ToolExit;
+use crate::configs::credentials::{self, Credential, ITERATIONS, MECHANISMS, mechanism_name};
+
+/// The SCRAM user of all nodes after `barnabas secure`, and the common name of their certificates. One name lets a node
+/// join later without a change of `super.users`.
+pub const NODE_USER: &str = "barnabas-node";
+
+pub fn parse(item: &Node, read: ReadSource<'_>) -> Result<(Id, Resource), Fault> {
+    item.check_keys(&["name", "password", "mechanisms"])?;
+    let name = item.required("name")?.name()?;
+    if name.starts_with("User:") {
+        return Err(item.fault("write the name of a user without User:"));
+    }
+    let password = item.get("password").map(|node| file::secret(node, read)).transpose()?;
+    let all = MECHANISMS.map(|(_, name)| name);
+    let mechanisms: Vec<&str> = match item.get("mechanisms") {
+        Some(list) if list.items().is_empty() => return Err(list.fault("the list is empty")),
+        Some(list) => {
+            list.items().iter().map(|node| node.choice(&all, |name| name)).collect::<Result<_, _>>()?
+        }
+        None if password.is_some() => all.into(),
+        None => Vec::new(),
+    };
+    Ok((Id::User(name.to_owned()), with_password(mechanisms, password.as_deref().unwrap_or(HIDDEN))))
+}
+
+fn with_password(mechanisms: Vec<&str>, password: &str) -> Resource {
+    Resource {
+        fields: mechanisms.iter().map(|name| (name.to_string(), password.to_owned())).collect(),
+        secrets: mechanisms.into_iter().map(String::from).collect(),
+        problem: None,
+    }
+}
+
+pub async fn read(admin: &Admin) -> Result<Resources, Error> {
+    let mut found = Resources::new();
+    for (name, infos) in crate::users::users(admin).await? {
+        let mechanisms = infos.iter().map(|info| mechanism_name(info.mechanism)).collect();
+        found.insert(Id::User(name), with_password(mechanisms, HIDDEN));
+    }
+    Ok(found)
+}
+
+/// Fills in the passwords of `existing` for the mechanisms that the caller's listener offers. It must have SASL.
+pub async fn compare_passwords(
+    admin: &Admin,
+    wanted: &Resources,
+    existing: &mut Resources,
+) -> Result<(), Error> {
+    for (_, mechanism) in MECHANISMS {
+        for (id, user) in wanted {
+            let Some(password) = user.fields.get(mechanism).filter(|password| *password != HIDDEN) else {
+                continue;
+            };
+            let Some(stored) = existing.get_mut(id).and_then(|user| user.fields.get_mut(mechanism)) else {
+                continue;
+            };
+            let mut options = admin.cluster.options().clone();
+            options.security = options.security.with_password(mechanism, &id.name(), password)?;
+            match Cluster::with_options(options).any().await {
+                Ok(_) => stored.clone_from(password),
+                // No password in a file is empty, so this differs from it.
+                Err(Error::Broker(ErrorCode::SaslAuthenticationFailed, _)) => stored.clear(),
+                Err(_) => break,
+            }
+        }
+    }
+    Ok(())
+}
+
+pub fn check(name: &str, change: &Change) -> Result<(), ToolExit> {
+    if name == NODE_USER && change.action != Action::Create {
+        return Err(ToolExit::error("the nodes authenticate as this user. Remove it from the file"));
+    }
+    let is_empty = change.action == Action::Create && change.new.is_empty();
+    if is_empty || change.fields().any(|(_, password)| password == Some(HIDDEN)) {
+        return Err(ToolExit::error("a new user or mechanism needs password: {env: NAME} or {file: PATH}"));
+    }
+    Ok(())
+}
+
+pub async fn write(admin: &Admin, name: &str, change: &Change) -> Result<(), ToolExit> {
+    let users = Some(vec![UserName { name: name.into() }]);
+    let before = admin.call(&DescribeUserScramCredentialsRequest { users }).await?.results;
+    for (key, password) in change.fields() {
+        let mechanism = credentials::mechanism(key).unwrap_or_default();
+        let mut request = AlterUserScramCredentialsRequest::default();
+        if let Some(password) = password {
+            // A new password must not weaken the hash.
+            let old = before
+                .iter()
+                .flat_map(|user| &user.credential_infos)
+                .find(|info| info.mechanism == mechanism);
+            let iterations = old.map_or(*ITERATIONS.start(), |info| info.iterations);
+            request.upsertions.push(Credential { mechanism, iterations, password }.upsertion(name)?);
+        } else {
+            request.deletions.push(ScramCredentialDeletion { name: name.into(), mechanism });
+        }
+        crate::users::alter(admin, request).await?;
+    }
+    Ok(())
+}
