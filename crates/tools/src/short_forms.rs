@@ -241,7 +241,8 @@ impl Form {
             return Some(0);
         }
         let rest = flags::without_values(words, &self.all_flags());
-        let (index, _) = rest.into_iter().find(|(_, word)| !word.starts_with('-'))?;
+        let is_name = |word: &str| !word.starts_with('-') || word == "-" && self.noun == "apply";
+        let (index, _) = rest.into_iter().find(|(_, word)| is_name(word))?;
         (!self.is_named_by_flag(words)).then_some(index)
     }
 

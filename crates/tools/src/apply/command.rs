@@ -116,6 +116,14 @@ async fn apply(parsed: &Parsed, lists: &Lists, scope: Scope) -> Result<(), ToolE
             Protection::for_deletion(&target.admin, target.caller().as_deref(), lists, &target.scope.deletes)
                 .await?;
     }
+    // Connectors that the file does not list keep running, and need their topics.
+    if target.scope.deletes.contains(&Kind::Topics)
+        && !target.scope.deletes.contains(&Kind::Connectors)
+        && target.find_service(Kind::Connectors).await?
+    {
+        let running = target.read(Kind::Connectors, &Resources::new(), true).await?;
+        target.protection.add_named_by(&running);
+    }
     let mut changes = target.plan(lists).await?;
     let mut errors = errors_of(&changes);
     // A template without its values produces such a file, and records cannot be brought back.

@@ -2,14 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{Acl, AclOperation, AclPermission, Admin, ConfigResource, NodeId, Properties, ResourceType};
-use metadata::configs::{authorizer, topic};
+use client::{
+    Acl, AclOperation, AclPermission, Admin, ConfigResource, Error, NodeId, Properties, ResourceType,
+};
+use metadata::configs::{authorizer, group, topic};
 
-use super::resource::{Id, Kind, Lists, Resource};
+use super::resource::{Id, Kind, Lists, Resource, Resources};
 use super::{acls, schemas, users};
 use crate::ToolExit;
 use crate::streams_groups::has_generated_ending;
 
+/// The resource type of a group in requests for configs.
+const GROUP: i8 = 32;
 const EVERYONE: &str = "User:*";
 
 #[derive(Default)]
@@ -20,7 +24,7 @@ pub struct Protection {
     copies: BTreeSet<String>,
     /// Each with the reason to keep it.
     principals: BTreeMap<String, &'static str>,
-    /// The topics and subjects that the file's connectors and schemas name.
+    /// The topics and subjects that connectors, schemas and share groups name.
     named: BTreeSet<Id>,
 }
 
@@ -70,15 +74,29 @@ impl Protection {
         if kinds.contains(&Kind::Users) || kinds.contains(&Kind::Acls) {
             protection.add_principals(acls::read(admin, false).await?.keys().filter_map(Id::acl), caller);
         }
-        for (id, resource) in wanted.values().flatten() {
-            protection.named.extend(schemas::imports(id, resource));
+        if kinds.contains(&Kind::Topics) {
+            let queues = dead_letter_queues(admin).await.map_err(|error| {
+                ToolExit::error(format!(
+                    "To find the dead letter queues, --delete topics reads the configs of groups: {error}"
+                ))
+            });
+            protection.named.extend(queues?);
+        }
+        for resources in wanted.values() {
+            protection.add_named_by(resources);
+        }
+        Ok(protection)
+    }
+
+    pub fn add_named_by(&mut self, resources: &Resources) {
+        for (id, resource) in resources {
+            self.named.extend(schemas::imports(id, resource));
             if id.kind() == Kind::Connectors {
                 let lists = resource.fields.iter().filter(|(key, _)| key.contains("topic"));
                 let names = lists.flat_map(|(_, list)| list.split(','));
-                protection.named.extend(names.map(|name| Id::Topic(name.trim().to_owned())));
+                self.named.extend(names.map(|name| Id::Topic(name.trim().to_owned())));
             }
         }
-        Ok(protection)
     }
 
     pub fn add_principals<'a>(&mut self, acls: impl Iterator<Item = &'a Acl>, caller: Option<&str>) {
@@ -124,7 +142,7 @@ impl Protection {
     pub fn reason_to_keep(&self, id: &Id, resource: &Resource) -> Option<&'static str> {
         let is_compacted = resource.fields.get("cleanup.policy").is_some_and(|policy| policy == "compact");
         match id {
-            _ if self.named.contains(id) => Some("a connector or schema in the file names it"),
+            _ if self.named.contains(id) => Some("a connector, schema or share group names it"),
             Id::Topic(name) if is_compacted && is_named_as_state(name) => {
                 Some("Kafka Connect may keep its state there")
             }
@@ -151,6 +169,17 @@ impl Protection {
             None
         }
     }
+}
+
+async fn dead_letter_queues(admin: &Admin) -> Result<Vec<Id>, Error> {
+    let groups = match crate::configs::resources(admin, GROUP).await {
+        // The broker is older than share groups.
+        Err(Error::Unwritable(_)) => Vec::new(),
+        groups => groups?,
+    };
+    let configs = admin.configs(GROUP, &groups, false).await?.into_iter().flat_map(|group| group.configs);
+    let queues = configs.filter(|config| config.name == group::DEAD_LETTER_TOPIC);
+    Ok(queues.filter_map(|config| Some(Id::Topic(config.value?.to_string()))).collect())
 }
 
 /// Workers do not tell the names of their topics, but nearly everyone follows Kafka's examples.

@@ -48,6 +48,7 @@ pub fn run(properties: Properties) -> Result<(), ToolExit> {
         let mut target = Target::new(admin, properties, Scope { only_creates: true, ..Scope::default() });
         let started = Instant::now();
         let mut reported = BTreeSet::new();
+        let mut previous = Vec::new();
         loop {
             let failures = attempt(&mut target, &mut lists).await;
             if lists.values().all(|list| list.is_empty()) {
@@ -59,11 +60,13 @@ pub fn run(properties: Properties) -> Result<(), ToolExit> {
                     failures.join("; ")
                 )));
             }
-            for failure in failures {
+            // A race with another broker fails only once.
+            for failure in failures.iter().filter(|failure| previous.contains(*failure)) {
                 if started.elapsed() > QUIET_TIME && reported.insert(failure.clone()) {
                     eprintln!("{failure} (retrying for {} minutes)", TIMEOUT.as_secs() / 60);
                 }
             }
+            previous = failures;
             tokio::time::sleep((started.elapsed() / 4).clamp(Duration::from_millis(200), QUIET_TIME)).await;
         }
     })

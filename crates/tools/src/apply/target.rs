@@ -151,9 +151,12 @@ impl Target {
     }
 
     async fn check(&self, change: &mut Change, earlier: &[Change]) -> Result<(), ToolExit> {
+        let proves_right =
+            |other: &Change| other.id.kind() == Kind::Acls && other.is_difference() && other.error.is_none();
         match &change.id {
             _ if change.action == Action::Keep => Ok(()),
             Id::User(name) => users::check(name, change).and(acls::check_right(&self.admin).await),
+            Id::Acl(_) if earlier.last().is_some_and(proves_right) => Ok(()),
             Id::Acl(_) => acls::check_right(&self.admin).await,
             Id::Quota(entity) => Ok(quotas::write(&self.admin, entity, change, true).await?),
             _ if change.action == Action::Delete => Ok(()),
@@ -231,7 +234,7 @@ impl Target {
         let Some(Change { id, error, .. }) = changes.into_iter().find(Change::is_difference) else {
             return Ok(());
         };
-        let reason = error.unwrap_or_else(|| "another client may have changed it. See --dry-run".to_owned());
+        let reason = error.unwrap_or_else(|| "--dry-run shows the difference".to_owned());
         Err(ToolExit::error(format!("The changes were accepted, but {id} does not match the file: {reason}")))
     }
 }

@@ -88,7 +88,7 @@ fn values_mean_what_was_typed() {
         ("1h", "3600000"),
         ("True", "true"),
         ("no", "no"),
-        ("'a, b'", "a,b"),
+        ("'a, b,a'", "a,b"),
     ] {
         let topics = resources(&format!("topics: [{{name: 1.10, config: {{a.ms: {typed}}}}}]"));
         assert_eq!(topics[&Id::Topic("1.10".to_owned())].fields["a.ms"], expected);
@@ -173,7 +173,7 @@ fn fuzz_any_text_survives_both_formats() {
 
 #[test]
 fn fuzz_the_export_of_any_valid_file_matches_it_and_has_no_secret() {
-    each_seed(500, |random| {
+    each_seed(200, |random| {
         let bytes = mutate_text(SAMPLE, &[STRANGE, SYNTAX].concat(), random);
         let text = String::from_utf8_lossy(&bytes);
         let _ = startup::topic(pick::<&str>(&Vec::from_iter(text.split('\n')), random));

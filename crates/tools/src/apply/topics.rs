@@ -30,7 +30,8 @@ fn is_throttle(key: &str) -> bool {
 pub fn parse(item: &Node) -> Result<(Id, Resource), Fault> {
     item.check_keys(&["name", PARTITIONS, REPLICAS, "config"])?;
     let name = item.required("name")?.text()?;
-    metadata::configs::topic::validate_name(name).map_err(|reason| item.fault(reason))?;
+    metadata::configs::topic::validate_name(name)
+        .map_err(|reason| item.fault(reason.replace(char::is_control, "?")))?;
     let mut fields = Properties::new();
     for (key, max) in [(PARTITIONS, i32::MAX), (REPLICAS, i16::MAX.into())] {
         if let Some(node) = item.get(key) {
@@ -66,7 +67,12 @@ fn canonical(value: &str) -> String {
         // Larger numbers would be rounded.
         (_, Ok(number)) if number.abs() < 9e15 => number.to_string(),
         _ if value.to_ascii_lowercase().parse::<bool>().is_ok() => value.to_ascii_lowercase(),
-        _ => value.split(',').map(str::trim).collect::<Vec<_>>().join(","),
+        // Other values with commas may be JSON.
+        _ if value.contains('"') => value.to_owned(),
+        _ => {
+            let mut seen = BTreeSet::new();
+            value.split(',').map(str::trim).filter(|item| seen.insert(*item)).collect::<Vec<_>>().join(",")
+        }
     }
 }
 

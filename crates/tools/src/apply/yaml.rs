@@ -2,6 +2,7 @@
 //! `no`, `007` and `1.10` are names like any other. Errors quote keys only, because a value may be a secret.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use saphyr_parser::{Event, Parser, ScalarStyle, StrInput};
 use serde_json::Value;
@@ -86,7 +87,7 @@ impl Node {
     /// The value with this name, in any case and with or without underscores.
     pub fn choice<T: Copy>(&self, values: &[T], name: fn(T) -> &'static str) -> Result<T, Fault> {
         let text = self.text()?;
-        let plain = |text: &str| text.replace(['_', '-'], "").to_ascii_lowercase();
+        let plain = |text: &str| text.replace(['_', '-', ' '], "").to_ascii_lowercase();
         values.iter().copied().find(|value| plain(name(*value)) == plain(text)).ok_or_else(|| {
             let names: Vec<&str> = values.iter().copied().map(name).collect();
             self.fault(format!("expected one of {}", names.join(", ")))
@@ -94,7 +95,8 @@ impl Node {
     }
 
     pub fn count(&self, max: i32) -> Result<i32, Fault> {
-        let count = self.text()?.parse().ok().filter(|count| (1..=max).contains(count));
+        let count =
+            self.text()?.trim_end_matches(".0").parse().ok().filter(|count| (1..=max).contains(count));
         count.ok_or_else(|| self.fault(format!("expected a whole number from 1 to {max}")))
     }
 
@@ -139,12 +141,13 @@ fn json_as_yaml(text: &str) -> String {
     if serde_json::from_str::<serde::de::IgnoredAny>(text).is_err() {
         return text.to_owned();
     }
-    let escapes = regex::Regex::new(r"\\\\|(\\u[dD][89a-fA-F]..){2}").expect("the pattern is valid");
+    static ESCAPES: LazyLock<regex::Regex> =
+        LazyLock::new(|| regex::Regex::new(r"\\\\|(\\u[dD][89a-fA-F]..){2}").expect("the pattern is valid"));
     let rewritten = |found: &regex::Captures| match format!("\"{}\"", &found[0]).parse::<Value>() {
         Ok(character) => character.to_string().trim_matches('"').to_owned(),
         Err(_) => found[0].to_owned(),
     };
-    escapes.replace_all(text, rewritten).replace('\t', " ")
+    ESCAPES.replace_all(text, rewritten).replace('\t', " ")
 }
 
 /// Whether a valid document cannot be the beginning of a longer one: it is in braces, or has YAML's end marker.

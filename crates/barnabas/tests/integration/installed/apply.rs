@@ -54,6 +54,13 @@ fn a_node_creates_the_file_and_the_command_changes_it() {
 
     write(&changed.replace("partitions: 3", "partitions: 4").replace(r#""L""#, r#""L", "XL""#));
     apply(0, "cluster.yaml", "0 created, 4 updated, 0 deleted.");
+    user.run(0, &format!(
+"S='--bootstrap-server 127.0.0.1:{}'; barnabas topics create dlq.jobs $S --config errors.deadletterqueue.group.enable=true && \
+             barnabas configs $S --alter --group jobs --add-config errors.deadletterqueue.topic.name=dlq.jobs", node.port));
+    write("{topics: [name: extra, name: 007]}");
+    let kept = apply(0, "cluster.yaml --delete topics", "Nothing to change.");
+    assert!(kept.contains("= topic dlq.jobs") && kept.contains("= topic orders"), "{kept}");
+
     let rest = "users: []\nquotas: []\nacls: []\nschemas: []\nconnectors: []\n...\n";
     write("topics: [{name: orders}]\n");
     apply(1, "cluster.yaml --delete topics", "three dots");
@@ -76,7 +83,7 @@ fn passwords_are_compared_and_the_caller_keeps_its_access() {
     assert!(as_admin("first").contains("3 created"));
     assert!(as_admin("a b").contains("1 updated"));
     wait_until(|| as_admin("a b") == "Nothing to change.\n");
-    let as_alice = "barnabas apply - --command-config alice.properties";
+    let as_alice = "barnabas apply --command-config alice.properties -";
     let output = user.expect(
         0,
         &format!("{as_alice} --delete users,acls <<< '{{users: [], acls: []}}'"),
