@@ -55,6 +55,16 @@ fn configs_without_effect_are_logged() {
 }
 
 #[test]
+fn a_minimum_of_the_file_that_the_cluster_overrides_is_logged_once() {
+    let mut node = Node::with_properties(3, &[("min.insync.replicas", "2")]);
+    node.commit(vec![set(4, "", "min.insync.replicas", "1")]);
+    node.commit(vec![set(4, "", "max.connections", "7")]);
+    node.commit(vec![set(4, "", "min.insync.replicas", "2")]);
+    assert_eq!(node.log.len(), 1, "{:?}", node.log);
+    assert!(node.log[0].starts_with("min.insync.replicas=2 has no effect"), "{:?}", node.log);
+}
+
+#[test]
 fn producers_expire_after_the_dynamic_timeout() {
     for (value, left) in [("86400000", 1), ("1000", 0)] {
         let mut node = Node::new(1);

@@ -35,8 +35,29 @@ pub(super) fn on_broker_configs_changed(
     }
     if own.iter().any(|resource| changes.configs.contains(resource)) {
         cluster.dynamic.warnings.iter().for_each(|text| turn.log(Level::Warning, text.clone()));
+        warn_of_overridden_minimum(turn, cluster, old);
         let properties = cluster.layers().merged();
         turn.effects.push(Effect::Reconfigured { properties: Arc::new(properties) });
+    }
+}
+
+/// A cluster's first start copies `min.insync.replicas` from the file to the cluster's defaults (KIP-966). So this
+/// value of the file can be overridden although nobody has set a dynamic config.
+fn warn_of_overridden_minimum(turn: &mut Turn, cluster: &Cluster, old: &MetadataImage) {
+    const NAME: &str = "min.insync.replicas";
+    let minimum = |properties: &Properties| properties.get(NAME)?.trim().parse::<i32>().ok();
+    let defaults = ConfigResource::cluster();
+    if let Some(in_file) = minimum(cluster.layers().file)
+        && let Some(stored) = minimum(cluster.image.properties(&defaults))
+        && stored != in_file
+        && minimum(old.properties(&defaults)) != Some(stored)
+    {
+        let text = format!(
+            "{NAME}={in_file} has no effect, because the cluster has stored the default {stored}. To change that: \
+             barnabas configs --alter --entity-type brokers --entity-default --add-config {NAME}={in_file} \
+             --bootstrap-server HOST:PORT"
+        );
+        turn.log(Level::Warning, text);
     }
 }
 
