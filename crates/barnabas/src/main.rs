@@ -16,6 +16,7 @@ mod container;
 mod daemon;
 #[cfg(feature = "gssapi")]
 mod kerberos;
+mod kubernetes;
 mod links;
 mod log_file;
 mod mirrors;
@@ -109,6 +110,7 @@ fn run(name: &str, mut arguments: Vec<OsString>) -> ExitCode {
         "console" => console::run(arguments),
         _ if connect::NAMES.contains(&short) => connect::run(short, arguments),
         "container" => container::run(arguments),
+        "kubernetes" => kubernetes::run(arguments),
         "links" => links::run(arguments),
         "schema-registry" | "schema-registry-start" => schema_registry::run(arguments),
         "recover-quorum" => recover_quorum::run(arguments),

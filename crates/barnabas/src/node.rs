@@ -93,7 +93,11 @@ impl Overrides {
 )]
 pub struct Check {
     /// The properties file
-    file: PathBuf,
+    #[arg(required_unless_present = "container")]
+    file: Option<PathBuf>,
+    /// Checks the mounted file and the variables as the container image reads them
+    #[arg(long, conflicts_with_all = ["file", "Overrides"])]
+    container: bool,
     #[command(flatten)]
     overrides: Overrides,
 }
@@ -177,15 +181,16 @@ pub fn check_end(end: ProcessEnd) -> anyhow::Result<()> {
 }
 
 pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
-    let Check { file, overrides } = crate::arguments::parse(arguments);
-    let given = match given(Some(&file), &overrides) {
+    let Check { file, container, overrides } = crate::arguments::parse(arguments);
+    let given = if container { given_in_container() } else { given(file.as_ref(), &overrides) };
+    let given = match given {
         Ok(given) => given,
         Err(message) => return fail(&message),
     };
     for warning in warnings(&given) {
         println!("warning: {warning}");
     }
-    let name = file.display().to_string();
+    let name = given.file_name().to_owned();
     let checked = given.check().map_err(|error| error.to_string()).and_then(|config| {
         let with_services = |mut startable: Startable| {
             let (warnings, lines) = NodeServices::check(&config)?;
@@ -226,6 +231,12 @@ pub fn given(file: Option<&PathBuf>, overrides: &Overrides) -> Result<Configurat
         None => ConfigurationValues::standard(&data_folder()),
     };
     with_overrides(given, overrides, overrides.data.as_deref())
+}
+
+fn given_in_container() -> Result<ConfigurationValues, String> {
+    environment_variables()
+        .and_then(|variables| ConfigurationValues::of_container(Path::new("/"), variables))
+        .map_err(|error| error.to_string())
 }
 
 fn given_for_temporary(temporary: &Temporary, overrides: &Overrides) -> Result<ConfigurationValues, String> {

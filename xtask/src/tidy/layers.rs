@@ -298,6 +298,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "tls",
             "sasl",
             "barnabas-http",
+            "http-client",
             "barnabas-streams",
             "gateway",
             "console",

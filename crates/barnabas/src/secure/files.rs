@@ -17,7 +17,7 @@ use super::properties::{self, ADMIN_USER, MECHANISM, NODE_USER};
 
 const SECRET: u32 = 0o600;
 const PUBLIC: u32 = 0o644;
-const CERTIFICATE_DAYS: u32 = 3650;
+pub const CERTIFICATE_DAYS: u32 = 3650;
 
 /// What all nodes of the cluster share.
 struct Cluster {
@@ -89,7 +89,7 @@ fn format_node(node: &Node, properties: &str, cluster: &Cluster) -> Result<()> {
 }
 
 /// 160 random bits, in characters that need no quotes in a shell, in properties or in JAAS.
-fn password() -> Result<String> {
+pub fn password() -> Result<String> {
     const CHARACTERS: &[u8; 32] = b"abcdefghijkmnpqrstuvwxyz23456789";
     let mut bytes = [0u8; 32];
     ensure!(

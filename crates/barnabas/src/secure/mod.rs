@@ -11,8 +11,9 @@ use std::process::ExitCode;
 
 use clap::Parser;
 
-pub use files::create;
+pub use files::{CERTIFICATE_DAYS, create, password};
 pub use plan::{ADMIN_FILE, AUTHORITY_FILE, Plan};
+pub use properties::NODE_USER;
 pub use report::login_command;
 
 /// Creates a cluster with TLS, authentication and ACLs: a certificate authority, certificates, the user admin,
