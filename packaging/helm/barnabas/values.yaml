@@ -4,6 +4,7 @@ image:
   # The default is the chart's version.
   tag: ""
   pullSecrets: []
+  pullPolicy: ""
 
 # The number of nodes. Each is a broker. If you lower it, `helm upgrade` first moves the replicas away: give it a long --timeout.
 replicas: 3
@@ -12,16 +13,93 @@ controllers: 3
 
 # The default is derived from the namespace and the name of the release. It cannot change after the installation.
 clusterId: ""
-# Whether a node formats an empty volume. Set it to false once all nodes have started.
+# Whether a node formats an empty volume. Set it to false once all nodes have started. A change restarts no pod.
 formatEmptyVolumes: true
 
 maintenance:
   # How long a pod waits until it is safe to stop. After that it stops anyway.
   timeoutSeconds: 600
-  # For a secured cluster: the path of an administrator's client properties, in one of the volumeMounts.
+  # With your own security settings in `config`: the path of an administrator's client properties, in one of the volumeMounts.
   commandConfig: ""
   # Whether a job empties the brokers that an upgrade deletes. Such an upgrade fails if the cluster does not respond.
   scalingJob: true
+  # Whether a job checks the settings first, and fails the upgrade if a node could not start with them.
+  checkJob: true
+
+security:
+  # Turns on TLS, SCRAM and ACLs for all ports but that of the metrics. A later change needs a stop of all nodes.
+  enabled: false
+  # Without secretName and issuerRef, the chart generates a CA.
+  tls:
+    # Your own secret, with tls.crt, tls.key and ca.crt.
+    secretName: ""
+    # An issuer of cert-manager, for example { kind: ClusterIssuer, name: company }.
+    issuerRef: {}
+    # Further names and IP addresses for a generated certificate, or that of cert-manager.
+    extraHosts: []
+  # Your own secrets with the key `password`, for the user admin and for the nodes. By default they are generated.
+  adminPasswordSecret: ""
+  nodePasswordSecret: ""
+
+# What the cluster should have, as in a file for `barnabas apply`. A job applies it after each installation and upgrade.
+apply:
+  # For example { name: orders, partitions: 6 }.
+  topics: []
+  # For example { name: shop }, with a generated password, or { name: shop, password: { secret: NAME, key: KEY } }.
+  users: []
+  # For example { principal: "User:shop", topic: orders, operations: [Read, Write] }.
+  acls: []
+  quotas: []
+  schemas: []
+  connectors: []
+  # The kinds of which everything else is deleted, for example [users, acls].
+  delete: []
+
+# Access from outside Kubernetes, with one service for each broker and one for the first connection.
+external:
+  # NodePort or LoadBalancer.
+  type: ""
+  # The host that a broker advertises, where {id} is its number. The default is the address of its machine or load balancer.
+  host: ""
+  # The node port for the first connection. The brokers get the next ones. With 0, Kubernetes chooses.
+  firstNodePort: 0
+  # Of the services. {id} is the broker's number, or `bootstrap`.
+  annotations: {}
+  # The networks that a load balancer admits, for example [203.0.113.0/24].
+  sourceRanges: []
+  # Local or Cluster. The default is Local for node ports without `host`.
+  trafficPolicy: ""
+  # Allows such access without security.enabled.
+  allowAnonymous: false
+
+racks:
+  # Sets broker.rack from a label of the pod's machine. This creates a ClusterRole that may get nodes.
+  enabled: false
+  # The default is topology.kubernetes.io/zone.
+  nodeLabel: ""
+
+# These three run in every node, and get a service each. Their settings go into `config`.
+console:
+  enabled: false
+  # Further host names under which browsers open it, such as that of an Ingress.
+  hosts: []
+  serviceAnnotations: {}
+schemaRegistry:
+  enabled: false
+  serviceAnnotations: {}
+connect:
+  enabled: false
+  serviceAnnotations: {}
+
+# For the Prometheus operator.
+podMonitor:
+  enabled: false
+  # The labels by which your Prometheus selects its monitors.
+  labels: {}
+  # Further fields of the endpoint, such as interval or basicAuth.
+  endpoint: {}
+  # Adds the labels that Strimzi's dashboards select by.
+  strimziLabels: false
 
 # Settings of all nodes, for example `log.retention.hours: 24`.
 config: {}
@@ -45,13 +123,13 @@ volumes: []
 volumeMounts: []
 
 serviceAccount:
-  # Whether the chart creates the account. Otherwise it must exist.
+  # Whether the chart creates the account. Otherwise it must exist. For `racks` and `external`, it creates one unless you name one.
   create: false
   # The default is the name of the nodes if the chart creates the account, and otherwise the namespace's default account.
   name: ""
   # Of a created account, for example `eks.amazonaws.com/role-arn`.
   annotations: {}
-  # Barnabas does not call the API of Kubernetes. The web identity of EKS has a token of its own.
+  # A node does not call the API of Kubernetes. The web identity of EKS has a token of its own.
   automountToken: false
 
 clusterDomain: cluster.local
@@ -59,6 +137,23 @@ resources:
   requests:
     cpu: 100m
     memory: 512Mi
+# Of all objects but the claims and the generated secrets.
+commonLabels: {}
+podLabels: {}
 podAnnotations: {}
 nodeSelector: {}
 tolerations: []
+affinity: {}
+# By default, the pods prefer different machines and racks. A constraint without a labelSelector selects the nodes.
+topologySpreadConstraints: []
+priorityClassName: ""
+# Each key replaces that of the chart, which meets the `restricted` Pod Security Standard. "" removes one, as in `fsGroup: ""`.
+podSecurityContext: {}
+securityContext: {}
+
+# For the pods of the chart's jobs.
+jobs:
+  podLabels: {}
+  podAnnotations: {}
+  # The default is a small request, with the limits of the nodes.
+  resources: {}

@@ -1,14 +1,45 @@
+{{/*
+Names and labels. `helm upgrade --reuse-values` has no defaults for values that the installed chart lacked, so all
+templates read newer values as `(.Values.group).key`, which allows the group to be missing.
+*/}}
+
 {{- define "barnabas.name" -}}
 {{ contains "barnabas" .Release.Name | ternary .Release.Name (printf "%s-barnabas" .Release.Name) | trunc 52 | trimSuffix "-" }}
 {{- end }}
 
+{{- define "barnabas.servicesDomain" -}}
+{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
 {{/* Each pod has a host name in this domain. */}}
 {{- define "barnabas.domain" -}}
-{{ include "barnabas.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ include "barnabas.name" . }}-nodes.{{ include "barnabas.servicesDomain" . }}
+{{- end }}
+
+{{/* All host names of a service. Takes the context and the suffix of the service's name. */}}
+{{- define "barnabas.serviceHosts" -}}
+{{- $root := first . }}
+{{- $service := print (include "barnabas.name" $root) (last .) }}
+{{- $short := print $service "." $root.Release.Namespace }}
+{{- $service }} {{ $short }} {{ $short }}.svc {{ $short }}.svc.{{ $root.Values.clusterDomain }}
+{{- end }}
+
+{{/* The names that every node's certificate has, also for services that are off, so that turning one on needs no other. */}}
+{{- define "barnabas.certificateHosts" -}}
+{{- $hosts := concat (((.Values.security).tls).extraHosts | default list) ((.Values.console).hosts | default list) }}
+{{- range list "" "-console" "-registry" "-connect" }}
+{{- $hosts = append $hosts (include "barnabas.serviceHosts" (list $ .)) }}
+{{- end }}
+{{- join " " $hosts }}
+{{- end }}
+
+{{/* These cannot change after the installation. */}}
+{{- define "barnabas.selector" -}}
+{{ dict "app.kubernetes.io/name" "barnabas" "app.kubernetes.io/instance" .Release.Name | toJson }}
 {{- end }}
 
 {{- define "barnabas.labels" -}}
-{{ dict "app.kubernetes.io/name" "barnabas" "app.kubernetes.io/instance" .Release.Name | toJson }}
+{{ merge (include "barnabas.selector" . | fromJson) (.Values.commonLabels | default dict) | toJson }}
 {{- end }}
 
 {{- define "barnabas.image" -}}
@@ -16,23 +47,16 @@
 {{- printf "%s:%s" $repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
 {{- end }}
 
-{{/* The start of the scripts that run commands against the cluster. The service has a name only while the release exists. */}}
-{{- define "barnabas.client" -}}
-service={{ include "barnabas.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:9092
-has_address() { [[ $(timeout 5 bash -c ": </dev/tcp/$1/9092" 2>&1) != *"not known"* ]]; }
-is_installed() { has_address "${service%:*}"; }
-{{- with dig "commandConfig" "" (.Values.maintenance | default dict) }}
-export BARNABAS_COMMAND_CONFIG={{ replace "'" "'\\''" . | squote }}
-{{- end }}
+{{/* Other files get another name. So running pods keep theirs, and are replaced one by one. */}}
+{{- define "barnabas.configMap" -}}
+{{ include "barnabas.name" . }}-{{ include "barnabas.nodeFiles" . | sha256sum | trunc 10 }}
 {{- end }}
 
-{{- define "barnabas.maintenanceSeconds" -}}
-{{ dig "timeoutSeconds" 600 (.Values.maintenance | default dict) | int }}
+{{/* Not empty if the chart creates the account. The namespace's default account must not get the chart's roles. */}}
+{{- define "barnabas.createsAccount" -}}
+{{- if or (.Values.serviceAccount).create (and (include "barnabas.usesApi" .) (not (.Values.serviceAccount).name)) }}true{{ end }}
 {{- end }}
 
-{{/* Not empty if the cluster may require credentials that the chart's commands do not have. They then stay out of an upgrade's way. */}}
-{{- define "barnabas.lacksCredentials" -}}
-{{- $settings := list .Values.config .Values.env | toJson }}
-{{- $mayBeSecured := or .Values.envFrom (regexMatch "(?i)sasl|ssl|authorizer" $settings) }}
-{{- if and $mayBeSecured (not (dig "commandConfig" "" (.Values.maintenance | default dict))) }}true{{ end }}
+{{- define "barnabas.account" -}}
+{{ (.Values.serviceAccount).name | default (include "barnabas.createsAccount" . | empty | ternary "" (include "barnabas.name" .)) }}
 {{- end }}

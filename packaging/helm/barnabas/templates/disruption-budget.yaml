@@ -6,4 +6,4 @@ metadata:
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{ include "barnabas.labels" . }}
+    matchLabels: {{ include "barnabas.selector" . }}

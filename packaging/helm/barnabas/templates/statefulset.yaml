@@ -1,115 +1,139 @@
-{{- /* `helm upgrade --reuse-values` has no defaults for values that the installed chart lacked. */}}
-{{- $account := .Values.serviceAccount | default dict }}
-{{- $tmp := .Values.tmp | default dict }}
-{{- $hasOwnTmp := false }}
-{{- range .Values.volumeMounts }}
-{{- $hasOwnTmp = or $hasOwnTmp (eq (clean .mountPath) "/tmp") }}
-{{- end }}
+{{- $name := include "barnabas.name" . }}
+{{- $secrets := include "barnabas.secrets" . | fromJson }}
+{{- $usesApi := include "barnabas.usesApi" . }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "barnabas.name" . }}
+  name: {{ $name }}
   labels: {{ include "barnabas.labels" . }}
 spec:
-  serviceName: {{ include "barnabas.name" . }}-nodes
+  serviceName: {{ $name }}-nodes
   replicas: {{ .Values.replicas }}
   # The pods start together, because none is ready without a majority of the controllers.
   podManagementPolicy: Parallel
-  {{- $installed := lookup "v1" "ConfigMap" .Release.Namespace (include "barnabas.name" .) }}
-  {{- if or (include "barnabas.lacksCredentials" .) (and $installed (not (dig "data" "stop" "" $installed))) }}
-  # These pods stop without waiting for maintenance mode, so a restarted broker gets time to catch up.
+  # DNS caches have a pod's old address for this long. Until then, it cannot take over from the next one.
   minReadySeconds: 30
-  {{- end }}
   selector:
-    matchLabels: {{ include "barnabas.labels" . }}
+    matchLabels: {{ include "barnabas.selector" . }}
   template:
     metadata:
-      labels: {{ include "barnabas.labels" . }}
+      labels: {{ include "barnabas.override" (list (include "barnabas.labels" . | fromJson) .Values.podLabels) }}
       annotations:
-        # A new configuration changes this value, which restarts the pods.
-        checksum/config: {{ include (print .Template.BasePath "/configmap.yaml") . | sha256sum | quote }}
-        {{- range $key, $value := .Values.podAnnotations }}
+        {{- range $key, $value := merge dict (.Values.podAnnotations | default dict) (dict "kubectl.kubernetes.io/default-container" "barnabas") }}
         {{ quote $key }}: {{ quote $value }}
         {{- end }}
     spec:
-      # The variables of a service named kafka or barnabas would look like settings.
-      enableServiceLinks: false
-      {{- if or $account.create $account.name }}
-      serviceAccountName: {{ $account.name | default (include "barnabas.name" .) | quote }}
+      {{- include "barnabas.pod" . | nindent 6 }}
+      {{- with include "barnabas.account" . }}
+      serviceAccountName: {{ quote . }}
       {{- end }}
-      automountServiceAccountToken: {{ $account.automountToken | default false }}
+      automountServiceAccountToken: {{ (.Values.serviceAccount).automountToken | default false }}
       # The time for maintenance, and then for a clean shutdown.
       terminationGracePeriodSeconds: {{ add (include "barnabas.maintenanceSeconds" .) 300 }}
-      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
-      nodeSelector: {{ toJson .Values.nodeSelector }}
-      tolerations: {{ toJson .Values.tolerations }}
+      {{- with .Values.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       topologySpreadConstraints:
+        {{- range .Values.topologySpreadConstraints }}
+        - {{ include "barnabas.override" (list (dict "labelSelector" (dict "matchLabels" (include "barnabas.selector" $ | fromJson))) .) }}
+        {{- else }}
+        {{- range list "kubernetes.io/hostname" (include "barnabas.rackLabel" .) | compact | uniq }}
         - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
+          topologyKey: {{ quote . }}
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {{ include "barnabas.labels" . }}
-      securityContext:
-        runAsNonRoot: true
-        fsGroup: 1000
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+            matchLabels: {{ include "barnabas.selector" $ }}
+        {{- end }}
+        {{- end }}
+      {{- if or $usesApi (hasKey $secrets "ca-key") }}
+      initContainers:
+        - name: prepare
+          {{- include "barnabas.container" . | nindent 10 }}
+          command: [bash, /mnt/chart/files/prepare]
+          env:
+            - { name: NODE_NAME, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
+          resources: {{ toJson .Values.resources }}
+          volumeMounts:
+            {{- include "barnabas.mounts" (pick $secrets "ca-key") | nindent 12 }}
+            {{- if $usesApi }}
+            - { name: chart-token, mountPath: /var/run/secrets/kubernetes.io/serviceaccount }
+            {{- end }}
+      {{- end }}
       containers:
         - name: barnabas
-          image: {{ include "barnabas.image" . }}
-          command: [bash, /mnt/shared/config/start]
+          {{- include "barnabas.container" . | nindent 10 }}
+          command: [bash, /mnt/chart/files/start]
           {{- if not (include "barnabas.lacksCredentials" .) }}
           lifecycle:
             preStop:
               # Kubernetes discards the output of a hook, so it goes to the pod's log.
-              exec: { command: [bash, -c, "bash /mnt/shared/config/stop >/proc/1/fd/2 2>&1"] }
+              exec: { command: [bash, -c, "bash /mnt/chart/files/stop >/proc/1/fd/2 2>&1"] }
           {{- end }}
-          {{- with .Values.env }}
-          env: {{ toJson . }}
-          {{- end }}
+          env:
+            - name: FORMAT_EMPTY_VOLUMES
+              valueFrom: { configMapKeyRef: { name: {{ $name }}-state, key: formatEmptyVolumes } }
+            {{- if $secrets }}
+            - { name: BARNABAS_COMMAND_CONFIG, value: /mnt/shared/config/client.properties }
+            {{- end }}
+            {{- range .Values.env }}
+            - {{ toJson . }}
+            {{- end }}
           {{- with .Values.envFrom }}
           envFrom: {{ toJson . }}
           {{- end }}
           ports:
-            - { name: clients, containerPort: 9092 }
+            {{- range $port, $number := include "barnabas.brokerPorts" . | fromJson }}
+            - { name: {{ $port }}, containerPort: {{ $number }} }
+            {{- end }}
             - { name: controller, containerPort: 9093 }
-            - { name: metrics, containerPort: 9464 }
+            {{- with include "barnabas.metricsPort" . }}
+            - { name: metrics, containerPort: {{ . }} }
+            {{- end }}
+            {{- if (.Values.external).type }}
+            - { name: external, containerPort: 9094 }
+            {{- end }}
+            {{- range include "barnabas.httpServices" . | fromJson }}
+            - { name: {{ .name }}, containerPort: {{ .target }} }
+            {{- end }}
           # The recovery of large logs may take an hour.
           startupProbe:
-            httpGet: { path: /healthz, port: metrics }
+            {{ include "barnabas.probe" (list . "/healthz") }}
             periodSeconds: 2
             failureThreshold: 1800
           livenessProbe:
-            httpGet: { path: /healthz, port: metrics }
+            {{ include "barnabas.probe" (list . "/healthz") }}
             timeoutSeconds: 10
           readinessProbe:
-            httpGet: { path: /ready, port: metrics }
+            {{ include "barnabas.probe" (list . "/ready") }}
             periodSeconds: 2
+            timeoutSeconds: 5
           resources: {{ toJson .Values.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           volumeMounts:
             - { name: data, mountPath: /var/lib/kafka/data }
-            - { name: config, mountPath: /mnt/shared/config }
-            {{- if not $hasOwnTmp }}
-            - { name: default-tmp, mountPath: /tmp }
-            {{- end }}
-            {{- range .Values.volumeMounts }}
-            - {{ toJson . }}
-            {{- end }}
+            {{- include "barnabas.mounts" (omit $secrets "ca-key") | nindent 12 }}
+            {{- include "barnabas.ownMounts" .Values.volumeMounts | trim | nindent 12 }}
       volumes:
         - name: config
           configMap:
-            name: {{ include "barnabas.name" . }}
-        {{- if not $hasOwnTmp }}
+            name: {{ include "barnabas.configMap" . }}
+        - { name: chart-work, emptyDir: { medium: Memory } }
         - name: default-tmp
-          emptyDir: { {{- with $tmp.sizeLimit }} sizeLimit: {{ quote . }} {{ end -}} }
+          emptyDir: { {{- with (.Values.tmp).sizeLimit }} sizeLimit: {{ quote . }} {{ end -}} }
+        {{- range $directory, $secret := $secrets }}
+        - { name: chart-{{ $directory }}, secret: { secretName: {{ quote $secret }} } }
+        {{- end }}
+        {{- if $usesApi }}
+        - name: chart-token
+          projected:
+            sources:
+              - serviceAccountToken: { path: token }
+              - configMap: { name: kube-root-ca.crt }
+              - downwardAPI: { items: [{ path: namespace, fieldRef: { fieldPath: metadata.namespace } }] }
         {{- end }}
         {{- range .Values.volumes }}
         - {{ toJson . }}
         {{- end }}
+  # Kubernetes refuses any change in these, even of a label.
   volumeClaimTemplates:
     - metadata:
         name: data

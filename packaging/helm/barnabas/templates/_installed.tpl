@@ -1,0 +1,38 @@
+{{/* What the cluster has now, as JSON. Tools that only render the chart, such as Argo CD, find nothing. */}}
+{{- define "barnabas.installed" -}}
+{{- $name := include "barnabas.name" . }}
+{{- /* Charts up to 0.3.0 have one ConfigMap, with the name of the nodes. */}}
+{{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state") | default (lookup "v1" "ConfigMap" .Release.Namespace $name) }}
+{{- $installed := dict "state" ($state.data | default dict) }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $_ := set $installed "replicas" (toString .spec.replicas) }}
+{{- $_ := set $installed "isRunning" (or .spec.replicas .status.replicas | empty | not) }}
+{{- $_ := set $installed "account" .spec.template.spec.serviceAccountName }}
+{{- $_ := set $installed "size" (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}
+{{- range .spec.template.spec.volumes }}
+{{- if eq .name "config" }}
+{{- $_ := set $installed "properties" (lookup "v1" "ConfigMap" $.Release.Namespace .configMap.name | dig "data" "server.properties" "") }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toJson $installed }}
+{{- end }}
+
+{{- define "barnabas.fullRestart" -}}
+Stop all nodes, which keeps their volumes, and repeat the upgrade: kubectl -n {{ .Release.Namespace }} delete statefulset {{ include "barnabas.name" . }} --cascade=foreground
+{{- end }}
+
+{{/*
+The min.insync.replicas to store as the cluster's default, which overrides the nodes' files. It is empty unless the
+values change it, because someone may have set the default by hand.
+*/}}
+{{- define "barnabas.newMinimum" -}}
+{{- $wanted := get (include "barnabas.config" . | fromJson) "min.insync.replicas" }}
+{{- $before := (include "barnabas.installed" . | fromJson).properties }}
+{{- if or (include "barnabas.lacksCredentials" .) (not (regexMatch "^[0-9]+$" $wanted)) }}
+{{- else if $before }}
+{{- if ne (regexFindAll "(?m)^min\\.insync\\.replicas=.*" $before -1 | last) (print "min.insync.replicas=" $wanted) }}{{ $wanted }}{{ end }}
+{{- else if hasKey (.Values.config | default dict) "min.insync.replicas" }}
+{{- $wanted }}
+{{- end }}
+{{- end }}

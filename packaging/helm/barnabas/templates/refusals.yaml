@@ -1,0 +1,64 @@
+{{- /* Values that contradict each other or the installed release. scripts/jobs/check judges the nodes' settings. */}}
+{{- $name := include "barnabas.name" . }}
+{{- $installed := include "barnabas.installed" . | fromJson }}
+{{- $state := $installed.state }}
+{{- $security := .Values.security | default dict }}
+{{- $external := .Values.external | default dict }}
+
+{{- if gt (int .Values.controllers) (int .Values.replicas) }}
+{{- fail "controllers is greater than replicas. For a single node: --set replicas=1,controllers=1" }}
+{{- end }}
+{{- if and $state.controllers (ne (int $state.controllers) (int .Values.controllers)) }}
+{{- fail (printf "controllers cannot change after the installation: set it to %s" $state.controllers) }}
+{{- end }}
+{{- if and $installed.isRunning $state.clusterId (ne (toString $state.clusterId) (include "barnabas.clusterId" .)) }}
+{{- fail (printf "clusterId cannot change after the installation: set it to %s" $state.clusterId) }}
+{{- end }}
+{{- /* Kubernetes stores 1024Mi as 1Gi, so the earlier value counts too. */}}
+{{- if and $installed.size $state.size (not (has .Values.storage.size (list $installed.size $state.size))) }}
+{{- fail (printf "A StatefulSet cannot change storage.size from %s. Enlarge each claim, run `kubectl -n %s delete statefulset %s --cascade=orphan`, which keeps the pods, and repeat the upgrade" $state.size .Release.Namespace $name) }}
+{{- end }}
+
+{{- if and $installed.isRunning (ne (empty $state.secured) (not $security.enabled)) }}
+{{- fail (print "security.enabled cannot change while nodes run. " (include "barnabas.fullRestart" .)) }}
+{{- end }}
+{{- if and (not $security.enabled) (or $security.adminPasswordSecret $security.nodePasswordSecret (values ($security.tls | default dict) | compact)) }}
+{{- fail "The values under security need security.enabled=true" }}
+{{- end }}
+{{- if and $security.enabled (.Values.maintenance).commandConfig }}
+{{- fail "Remove maintenance.commandConfig: with security.enabled, the chart has its own credentials" }}
+{{- end }}
+
+{{- $hasOwnProtocol := include "barnabas.setting" (list . "listener.security.protocol.map") | regexMatch "EXTERNAL:S" }}
+{{- if and $external.type (not (or $security.enabled $external.allowAnonymous $hasOwnProtocol)) }}
+{{- fail "external.type would open the cluster to everybody who can reach it. Set security.enabled=true, or external.allowAnonymous=true" }}
+{{- end }}
+{{- if and $external.type $security.enabled (not $external.host) (not (include "barnabas.generatesCertificates" .)) }}
+{{- fail "Set external.host to a name for your certificate, such as kafka-{id}.example.com" }}
+{{- end }}
+{{- $isBalanced := eq (toString $external.type) "LoadBalancer" }}
+{{- if and $isBalanced $external.host (gt (int .Values.replicas) 1) (not (contains "{id}" (toString $external.host))) }}
+{{- fail "Each broker has its own load balancer, so external.host needs {id}, as in kafka-{id}.example.com" }}
+{{- end }}
+{{- if and $external.sourceRanges $external.type (not $isBalanced) }}
+{{- fail "external.sourceRanges needs external.type=LoadBalancer. Protect node ports with a firewall" }}
+{{- end }}
+
+{{- $rackLabel := include "barnabas.rackLabel" . }}
+{{- if and $rackLabel $installed.isRunning (ne $rackLabel (toString $state.rackLabel)) }}
+{{- $isKnown := false }}
+{{- range (lookup "v1" "Node" "" "").items }}
+{{- $isKnown = or $isKnown (hasKey .metadata.labels $rackLabel) }}
+{{- end }}
+{{- if not $isKnown }}
+{{- fail (printf "No Kubernetes node has the label %s. Add it, or correct racks.nodeLabel" $rackLabel) }}
+{{- end }}
+{{- end }}
+
+{{- if not (.Values.maintenance).commandConfig }}
+{{- range $list, $switch := dict "users" "security" "acls" "security" "schemas" "schemaRegistry" "connectors" "connect" }}
+{{- if and (get ($.Values.apply | default dict) $list) (not (index $.Values $switch).enabled) }}
+{{- fail (printf "apply.%s needs %s.enabled=true, or your own settings with maintenance.commandConfig" $list $switch) }}
+{{- end }}
+{{- end }}
+{{- end }}
