@@ -38,16 +38,21 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             DescribeClusterRequest { include_fenced_brokers: true, endpoint_type: 1, ..Default::default() };
         let fenced = admin.call(&request).await.map(|response| response.brokers).unwrap_or_default();
         for broker in brokers {
-            let connection = admin.cluster.node(NodeId(broker.node_id)).await?;
             let is_fenced = fenced.iter().any(|one| one.broker_id == broker.node_id && one.is_fenced);
-            say!(
-                "{}:{} (id: {} rack: {} isFenced: {is_fenced}) -> (",
+            let node = format!(
+                "{}:{} (id: {} rack: {} isFenced: {is_fenced})",
                 broker.host,
                 broker.port,
                 broker.node_id,
                 broker.rack.as_deref().unwrap_or("null")
             );
-            say!("{}\n)", rows(&connection.versions().api_keys).join(",\n"));
+            // Health checks rely on Kafka's exit code 0, because a container cannot reach another one's `localhost`.
+            match admin.cluster.node(NodeId(broker.node_id)).await {
+                Ok(connection) => {
+                    say!("{node} -> (\n{}\n)", rows(&connection.versions().api_keys).join(",\n"))
+                }
+                Err(error) => say!("{node} -> ERROR: {}", crate::admin::java_text(&error)),
+            }
         }
         Ok(())
     })
