@@ -27,12 +27,21 @@ add_barnabas() {
     cp -R "$checkout/config" opt/kafka
 }
 
-# Confluent's and Bitnami's images have the tools and the data in other places than Apache Kafka's.
+# Confluent's, Bitnami's and wurstmeister's images have their scripts and data in other places than Apache Kafka's.
 add_other_paths() {
     for tool in opt/kafka/bin/{kafka,zookeeper}-*.sh; do
         ln -s ../opt/kafka/bin/barnabas "bin/$(basename "$tool" .sh)"
     done
+    ln -s cub bin/dub
+    ln -s cub bin/ub
     mkdir -p bitnami/kafka/{config,data} opt/bitnami/kafka/config/certs
+    for path in {.,opt/bitnami/scripts/kafka}/run.sh bin/start-kafka.sh; do
+        ln -sr etc/kafka/docker/run "$path"
+    done
+    for path in {.,opt/bitnami/scripts/kafka}/entrypoint.sh; do
+        ln -sr __cacert_entrypoint.sh "$path"
+    done
+    ln -s config opt/bitnami/kafka/conf
     ln -s ../../kafka/bin opt/bitnami/kafka/bin
     cp opt/kafka/config/{consumer,producer}.properties opt/bitnami/kafka/config
 }

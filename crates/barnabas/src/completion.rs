@@ -78,7 +78,7 @@ pub fn own() -> Vec<Command> {
         Command::new("storage", &storage::COMMANDS, &storage::flags()),
         Command::new("run-class", &[], &["--help"]),
         Command::new("completion", &SHELLS, &["--help"]),
-        Command::new("container", &[], &["--help"]),
+        Command::new("container", &[], &["--config", "--write-config", "--help"]),
         of_clap::<crate::links::Arguments>("links"),
         Command::new("version", &[], &[]),
         Command::new("help", &[], &[]),

@@ -40,6 +40,13 @@ impl QuorumState {
         value.to_string().into_bytes()
     }
 
+    /// The voters of a static quorum that the file lists. The file of a dynamic quorum lists none.
+    pub fn static_voters(bytes: &[u8]) -> Option<Vec<NodeId>> {
+        let value: Value = serde_json::from_slice(bytes).ok()?;
+        let voters = value.get("currentVoters")?.as_array()?;
+        voters.iter().map(|voter| number(voter, "voterId").ok().map(NodeId)).collect()
+    }
+
     pub fn decode(bytes: &[u8]) -> Result<QuorumState, InvalidQuorumState> {
         let value: Value =
             serde_json::from_slice(bytes).map_err(|error| InvalidQuorumState(error.to_string()))?;

@@ -17,7 +17,7 @@ mod server;
 
 pub use client::{Exchange, Login, user_info};
 pub use error::Error;
-pub use jaas::{java_option, java_options, java_options_from_environment, login_modules};
+pub use jaas::{java_option, java_options, java_options_from_environment, login_modules, password_module};
 pub use kerberos::KerberosRules;
 pub use mechanism::MECHANISMS;
 pub use msk::{MskTokens, set_msk_signer};

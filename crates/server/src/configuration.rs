@@ -3,7 +3,6 @@
 //! values.
 
 mod container;
-mod container_secrets;
 mod defaults;
 mod environment;
 mod explain;
@@ -22,7 +21,9 @@ use std::path::{Path, PathBuf};
 use metadata::configs::{Scope, StaticConfig, lookup, unknown_names, unsupported};
 use text::properties;
 
+pub(crate) use container::Container;
 pub use environment::environment_variables;
+pub(crate) use open_listeners::is_loopback;
 pub use open_listeners::open_listeners_warning;
 pub use resolve_values::resolve_variables;
 use secrets::{Line, StrayLines};
@@ -147,6 +148,11 @@ impl ConfigurationValues {
         };
         self.values.insert(key.trim().to_owned(), (value.trim().to_owned(), ValueSource::Override));
         Ok(())
+    }
+
+    /// The value of a key, unless it is empty.
+    fn filled(&self, key: &str) -> Option<&str> {
+        self.values.get(key).map(|(value, _)| value.trim()).filter(|value| !value.is_empty())
     }
 
     fn invalid(&self, key: &str, message: String) -> Invalid {

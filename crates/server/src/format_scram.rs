@@ -22,6 +22,19 @@ pub fn records(arguments: &[String], version: MetadataVersion) -> Result<Vec<Met
     arguments.iter().map(|argument| record(argument).map(MetadataRecord::UserScramCredential)).collect()
 }
 
+/// The argument for a user. It has the salted password, because a password may contain commas.
+pub fn argument(mechanism: &str, user: &str, password: &str) -> Result<String, String> {
+    let hash = ScramHash::of_mechanism(mechanism).ok_or_else(|| format!("{mechanism} is not supported"))?;
+    if user.contains(',') {
+        return Err(format!("Rename the SCRAM user {user}: the name of a first user cannot contain a comma"));
+    }
+    let salt = random_salt()?;
+    let salted = hash.salted_password(password.as_bytes(), &salt, SCRAM_ITERATIONS_MIN.unsigned_abs());
+    let salted = BASE64_STANDARD_NO_PAD.encode(salted);
+    let salt = BASE64_STANDARD_NO_PAD.encode(salt);
+    Ok(format!("{mechanism}=[name=\"{user}\",salt={salt},saltedpassword={salted}]"))
+}
+
 fn record(argument: &str) -> Result<UserScramCredentialRecord, String> {
     let parts =
         argument.trim().split_once("=[").and_then(|(name, rest)| Some((name, rest.strip_suffix(']')?)));

@@ -47,6 +47,17 @@ fn classes_of(mechanism: Mechanism) -> &'static [&'static str] {
     }
 }
 
+/// Writes the JAAS line of PLAIN or SCRAM. Any text is safe in the options.
+pub fn password_module(mechanism: &str, options: &Properties) -> String {
+    let mut line = format!("{} required", if mechanism == "PLAIN" { PLAIN_MODULE } else { SCRAM_MODULE });
+    for (key, value) in options {
+        let is_word = key.chars().all(tokens::is_of_word);
+        let key = if is_word { key.clone() } else { tokens::quote(key) };
+        line.push_str(&format!(" {key}={}", tokens::quote(value)));
+    }
+    line + ";"
+}
+
 /// The login modules of a configuration. There may be none.
 pub(crate) struct Jaas(Vec<Module>);
 

@@ -1,22 +1,32 @@
-//! Builds the configuration of a node that runs in the Barnabas container image. A configuration written for Apache
-//! Kafka's image means the same here, except that the default log directory is on the Barnabas image's volume.
+//! Builds the configuration of a node that runs in the Barnabas container image. The variables and the files of Apache
+//! Kafka's, Confluent's, Bitnami's and wurstmeister's images mean the same here. Those of Apache Kafka's image come
+//! first, and the others only fill the gaps.
 
-use std::collections::BTreeMap;
+mod bitnami;
+mod bitnami_sasl;
+mod bitnami_tls;
+mod commands;
+mod controller;
+mod data;
+#[cfg(test)]
+mod fuzz;
+mod secret_files;
+#[cfg(test)]
+mod tests;
+mod zookeeper;
+
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
-use platform::OsFileSystem;
+use metadata::configs::{Properties, StaticConfig};
 
-use super::container_secrets::take_secret_files;
-use super::defaults::{ADVERTISED, Address, BOOTSTRAP_SERVERS, LISTENERS, VOTERS};
+use super::defaults::{ADVERTISED, Address, BOOTSTRAP_SERVERS, CONTROLLER_NAMES, LISTENERS, ROLES, VOTERS};
 use super::{ConfigurationValues, Invalid, ValueSource};
-use crate::directories::is_formatted;
-use crate::start_check::check_writable;
+use secret_files::take_secret_files;
 
 const MOUNTED_FILE: &str = "mnt/shared/config/server.properties";
-const VOLUME: &str = "var/lib/kafka/data";
-const ZOOKEEPER: &str = "KAFKA_ZOOKEEPER_CONNECT";
 /// Environment variables with these prefixes configure the JVM or Log4j in Kafka's container image.
 const JAVA_PREFIXES: [&str; 8] = [
     "KAFKA_GC_LOG_OPTS",
@@ -29,46 +39,147 @@ const JAVA_PREFIXES: [&str; 8] = [
     "KAFKA_TOOLS_LOG4J_",
 ];
 
-impl ConfigurationValues {
-    /// Reads the configuration file mounted into the container and the environment variables, then adds the container
-    /// image's defaults. Paths in the container are resolved relative to `root`.
-    pub fn of_container(
-        root: &Path,
-        mut variables: BTreeMap<String, String>,
-    ) -> Result<ConfigurationValues, Invalid> {
-        let path = root.join(MOUNTED_FILE);
-        let mut given = match fs::read(&path) {
-            Ok(bytes) => ConfigurationValues::file(&path, &bytes)?,
-            Err(error) if error.kind() == ErrorKind::NotFound => ConfigurationValues {
+/// The replication factors of the internal topics. Their defaults need three brokers.
+const INTERNAL_FACTORS: [&str; 3] = [
+    "offsets.topic.replication.factor",
+    "share.coordinator.state.topic.replication.factor",
+    "transaction.state.log.replication.factor",
+];
+
+type Variables = BTreeMap<String, String>;
+
+/// A container's configuration, and what its first start needs.
+#[derive(Default)]
+pub struct Container {
+    pub given: ConfigurationValues,
+    /// The variable with the id for a new cluster, and its value.
+    pub cluster_id: Option<(&'static str, String)>,
+    pub initial_controllers: Option<String>,
+    /// The passwords of a new cluster's SCRAM users, by mechanism and user.
+    pub scram_users: BTreeMap<(String, String), String>,
+    /// Whether the configuration had no controller, as one for ZooKeeper has none.
+    pub has_added_controller: bool,
+    root: PathBuf,
+    mounts: BTreeSet<PathBuf>,
+    variables: Variables,
+    /// The keys that are set in the ways of Apache Kafka's image. Releases up to 0.3.0 read only these.
+    apache_keys: BTreeSet<String>,
+    /// Whether Bitnami's defaults apply.
+    is_bitnami: bool,
+    /// The value of `BARNABAS_REPLACE_ZOOKEEPER`, if it applies.
+    replacement: Option<String>,
+    /// What the tools in the container need to reach a listener with Bitnami's users and certificates.
+    client_settings: Properties,
+}
+
+impl Container {
+    /// Reads the mounted files and the variables, and adds the defaults. Paths in the container are relative to `root`.
+    pub fn read(root: &Path, mut variables: Variables) -> Result<Container, Invalid> {
+        commands::replace_placeholders(&mut variables)?;
+        let mut container = Container {
+            given: read_file(&root.join(MOUNTED_FILE))?.unwrap_or_else(|| ConfigurationValues {
                 source: "KAFKA_* variables".to_owned(),
                 ..ConfigurationValues::default()
-            },
-            Err(error) => {
-                return Err(Invalid { place: path.display().to_string(), message: error.to_string() });
-            }
+            }),
+            root: root.to_owned(),
+            mounts: crate::mounts::mounted(&fs::read(root.join("proc/self/mountinfo")).unwrap_or_default()),
+            variables: variables.clone(),
+            ..Container::default()
         };
         let secret_files = take_secret_files(&mut variables);
-        given.add_container_variables(variables);
-        // Without this check, each broker of a ZooKeeper-based cluster would start as a separate single-node cluster.
-        given.refuse_zookeeper()?;
-        given.resolve()?;
-        let is_single = !given.values.contains_key("process.roles");
-        if !["log.dirs", "log.dir"].iter().any(|key| given.values.contains_key(*key)) {
-            let of_kafka = if is_single { "tmp/kraft-combined-logs" } else { "tmp/kafka-logs" };
-            let directory = given.choose_log_directory(root.join(VOLUME), root.join(of_kafka));
-            given.add_missing("log.dirs", &directory.to_string_lossy());
+        variables.retain(|name, _| !bitnami::is_variable(name) && !zookeeper::is_variable(name));
+        container.given.add_container_variables(variables);
+        container.apache_keys = container.given.values.keys().cloned().collect();
+        container.add_bitnami_settings()?;
+        container.add_zookeeper_settings()?;
+        container.add_command_outputs()?;
+        container.given.unescape_security_variables();
+        container.given.resolve()?;
+        container.choose_cluster_id();
+        container.add_roles_and_directory()?;
+        container.given.add_secret_files(root, &secret_files)?;
+        // `check` reports an invalid configuration.
+        if let Ok(config) = StaticConfig::parse(&container.given.values()) {
+            container.add_bitnami_tls(&config)?;
+            container.add_bitnami_sasl(&config)?;
+            container.warn_of_scram_users_in_zookeeper(&config);
+            container.secure_added_controller(&config)?;
+            container.check_stored_data(&config)?;
         }
-        if is_single {
-            given.add_single_node();
-        } else if let Some((advertised, _)) = given.values.get(ADVERTISED) {
-            let listeners: Vec<String> = advertised.split(',').map(on_all_addresses).collect();
-            given.add_missing(LISTENERS, &listeners.join(","));
-        }
-        given.add_secret_files(root, &secret_files)?;
-        Ok(given)
+        Ok(container)
     }
 
-    fn add_container_variables(&mut self, mut variables: BTreeMap<String, String>) {
+    fn add_roles_and_directory(&mut self) -> Result<(), Invalid> {
+        let stored_id = self.keep_earlier_data();
+        if self.replace_zookeeper(stored_id)? {
+            self.given.add_missing("group.initial.rebalance.delay.ms", "0");
+        } else if self.is_bitnami {
+            self.add_bitnami_defaults();
+        } else if !self.given.values.contains_key(ROLES) {
+            self.given.add_single_node();
+        } else {
+            self.given.listen_on_advertised_ports();
+        }
+        if let Some(id) = stored_id {
+            self.keep_single_node(id);
+        }
+        self.add_log_directory();
+        Ok(())
+    }
+
+    /// Takes over the changes that a script has made to a file with this configuration.
+    pub fn apply_edited_file(&mut self, path: &Path) -> Result<(), Invalid> {
+        let missing = || Invalid { place: path.display().to_string(), message: "no such file".to_owned() };
+        let mut file = read_file(path)?.ok_or_else(missing)?;
+        file.resolve()?;
+        for (key, entry) in &mut file.values {
+            // An unchanged value keeps its source, so that messages name the variable.
+            if let Some(own) = self.given.values.remove(key).filter(|own| own.0.trim() == entry.0) {
+                *entry = own;
+            }
+        }
+        self.given.values = file.values;
+        self.given.read_warnings.extend(file.read_warnings);
+        Ok(())
+    }
+
+    /// The value of a variable, unless it is empty.
+    fn variable(&self, name: &str) -> Option<&str> {
+        self.variables.get(name).map(|value| text::trim(value)).filter(|value| !value.is_empty())
+    }
+
+    /// Whether the user has mounted this path, or a directory above it.
+    fn is_mounted(&self, path: &str) -> bool {
+        let path = Path::new("/").join(path);
+        self.mounts.iter().any(|point| point.parent().is_some() && path.starts_with(point))
+    }
+
+    /// Whether the configuration has its roles in the way of Apache Kafka's image. Many such files have a leftover
+    /// variable or volume of another image, which must not bring that image's defaults.
+    fn is_for_apache(&self) -> bool {
+        self.apache_keys.contains(ROLES) && self.apache_keys.contains(CONTROLLER_NAMES)
+    }
+
+    /// Adds the settings of a file that no other source has.
+    fn add_file(&mut self, path: &Path) -> Result<(), Invalid> {
+        let Some(file) = read_file(path)? else { return Ok(()) };
+        self.given.read_warnings.extend(file.read_warnings);
+        for (key, entry) in file.values {
+            if self.given.existing(&key).is_none() {
+                self.given.values.insert(key, entry);
+            }
+        }
+        Ok(())
+    }
+}
+
+impl ConfigurationValues {
+    /// The configuration that a node in a container would get.
+    pub fn of_container(root: &Path, variables: Variables) -> Result<ConfigurationValues, Invalid> {
+        Container::read(root, variables).map(|container| container.given)
+    }
+
+    fn add_container_variables(&mut self, mut variables: Variables) {
         // The SASL listeners read the JAAS file and the Kerberos configuration that `KAFKA_OPTS` names, and clients
         // read its lists of allowed addresses.
         let is_read = |value: &str| {
@@ -77,16 +188,10 @@ impl ConfigurationValues {
                 .any(|part| value.contains(part))
         };
         variables.retain(|name, value| name != "KAFKA_OPTS" || !is_read(value));
-        let is_for_java = |name: &&str| JAVA_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
-        let for_java: Vec<&str> = variables.keys().map(String::as_str).filter(is_for_java).collect();
-        if !for_java.is_empty() {
-            self.read_warnings
-                .push(format!("{}: no effect, because Barnabas has no JVM", for_java.join(", ")));
-        }
-        if let Some(servers) = variables.remove(ZOOKEEPER) {
-            let place = ValueSource::Environment(ZOOKEEPER.to_owned());
-            self.values.insert("zookeeper.connect".to_owned(), (servers, place));
-        }
+        let is_for_java = |name: &&String| JAVA_PREFIXES.iter().any(|prefix| name.starts_with(prefix));
+        self.warn_of_unused(variables.keys().filter(is_for_java).cloned(), "Barnabas has no JVM");
+        let of_confluent = variables.extract_if(.., |name, _| name.starts_with("KAFKA_CONFLUENT_"));
+        self.warn_of_unused(of_confluent.map(|(name, _)| name), "only Confluent Server has such settings");
         // Strip the trailing comma that Testcontainers for .NET adds to listener lists. Ignore an empty list, as
         // Kafka's container image does.
         for name in ["KAFKA_LISTENERS", "KAFKA_ADVERTISED_LISTENERS"] {
@@ -96,36 +201,6 @@ impl ConfigurationValues {
             }
         }
         self.add_environment(variables);
-        self.unescape_security_variables();
-    }
-
-    /// Chooses the default log directory: this container image's volume, or the path that Kafka's image would use. A
-    /// directory that is already formatted takes priority.
-    fn choose_log_directory(&mut self, volume: PathBuf, of_kafka: PathBuf) -> PathBuf {
-        if let Some(formatted) =
-            [&of_kafka, &volume].into_iter().find(|path| is_formatted(&OsFileSystem, path))
-        {
-            return formatted.clone();
-        }
-        // Use Kafka's default directory if it exists. It is not part of this container image, so the user must have
-        // mounted it.
-        if of_kafka.exists() {
-            return of_kafka;
-        }
-        // If the volume's host directory is missing, Docker creates it owned by root, so it may not be writable. Kafka
-        // starts anyway because it never uses the volume, so warn and fall back instead of failing.
-        let is_empty = fs::read_dir(&volume).is_ok_and(|mut entries| entries.next().is_none());
-        if is_empty && check_writable(&volume).is_err() {
-            self.read_warnings.push(format!(
-                "cannot write to {}, so the data is in {} and is deleted with the container. To keep data, give the \
-                 volume to user {}",
-                volume.display(),
-                of_kafka.display(),
-                rustix::process::geteuid().as_raw()
-            ));
-            return of_kafka;
-        }
-        volume
     }
 
     /// Adds the settings of a single node that clients reach at localhost:9092.
@@ -136,9 +211,9 @@ impl ConfigurationValues {
             self.add_missing(VOTERS, &format!("{id}@localhost:9093"));
         }
         for (key, value) in [
-            ("process.roles", "broker,controller"),
+            (ROLES, "broker,controller"),
             ("node.id", &id),
-            ("controller.listener.names", "CONTROLLER"),
+            (CONTROLLER_NAMES, "CONTROLLER"),
             (LISTENERS, "PLAINTEXT://:9092,CONTROLLER://:9093"),
             (ADVERTISED, "PLAINTEXT://localhost:9092"),
             ("offsets.topic.replication.factor", "1"),
@@ -154,6 +229,37 @@ impl ConfigurationValues {
     fn add_missing(&mut self, key: &str, value: &str) {
         self.values.entry(key.to_owned()).or_insert_with(|| (value.to_owned(), ValueSource::Default));
     }
+
+    /// Replaces a value. Messages still name the source of the old one.
+    fn replace(&mut self, key: &str, value: String) {
+        self.values.entry(key.to_owned()).or_insert((String::new(), ValueSource::Default)).0 = value;
+    }
+
+    /// The value and the source of a setting, under any of its names.
+    fn existing(&self, key: &str) -> Option<&(String, ValueSource)> {
+        let synonyms = [["node.id", "broker.id"], ["log.dirs", "log.dir"]];
+        let names = synonyms.into_iter().find(|names| names.contains(&key)).unwrap_or([key, key]);
+        names.iter().find_map(|name| self.values.get(*name))
+    }
+
+    /// The valid entries of a list of listeners.
+    fn addresses(&self, key: &str) -> Vec<Address<'_>> {
+        self.filled(key).unwrap_or_default().split(',').filter_map(Address::parse).collect()
+    }
+
+    fn listen_on_advertised_ports(&mut self) {
+        if let Some(advertised) = self.filled(ADVERTISED) {
+            let listeners: Vec<String> = advertised.split(',').map(on_all_addresses).collect();
+            self.add_missing(LISTENERS, &listeners.join(","));
+        }
+    }
+
+    fn warn_of_unused(&mut self, names: impl IntoIterator<Item = String>, reason: &str) {
+        let names = Vec::from_iter(names);
+        if !names.is_empty() {
+            self.read_warnings.push(format!("{}: no effect, because {reason}", names.join(", ")));
+        }
+    }
 }
 
 /// Removes the host from a listener, so that it binds to all interfaces. An invalid listener is returned unchanged, for
@@ -163,57 +269,22 @@ fn on_all_addresses(listener: &str) -> String {
         .map_or_else(|| listener.to_owned(), |one| format!("{}://:{}", one.name, one.port))
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Builds a container configuration under a temporary root, after creating each of `files` with the content
-    /// `num.partitions=2`.
-    fn configure(files: &[&str], variables: &str) -> Result<ConfigurationValues, Invalid> {
-        let root = tempfile::tempdir().unwrap();
-        for path in files.iter().map(|file| root.path().join(file)) {
-            fs::create_dir_all(path.parent().unwrap()).unwrap();
-            fs::write(path, "num.partitions=2").unwrap();
-        }
-        let pairs = variables.split(' ').filter_map(|pair| pair.split_once('='));
-        let variables = pairs.map(|(name, value)| (format!("KAFKA_{name}"), value.to_owned()));
-        ConfigurationValues::of_container(root.path(), variables.collect())
+fn read_file(path: &Path) -> Result<Option<ConfigurationValues>, Invalid> {
+    match fs::read(path) {
+        Ok(bytes) => ConfigurationValues::file(path, &bytes).map(Some),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(Invalid { place: path.display().to_string(), message: error.to_string() }),
     }
+}
 
-    #[test]
-    fn variables_override_the_file_and_defaults_fill_the_gaps() {
-        let check = |files: &[&str], variables: &str, key: &str, end: &str| {
-            let value =
-                configure(files, variables).unwrap().values().remove(key).unwrap_or("unset".to_owned());
-            assert!(value.ends_with(end), "{files:?} {variables}: {key}={value}");
-        };
-        let (broker, on_volume) = ("PROCESS_ROLES=broker", "var/lib/kafka/data/meta.properties");
-        check(&[MOUNTED_FILE], "", "num.partitions", "2");
-        check(&[MOUNTED_FILE], "NUM_PARTITIONS=3", "num.partitions", "3");
-        check(&[], "BROKER_ID=7", "controller.quorum.voters", "7@localhost:9093");
-        check(&[], "", "group.initial.rebalance.delay.ms", "0");
-        check(&[], broker, "group.initial.rebalance.delay.ms", "unset");
-        check(&[], broker, "offsets.topic.replication.factor", "unset");
-        check(&[], "PROCESS_ROLES=controller ADVERTISED_LISTENERS=", ADVERTISED, "unset");
-        check(
-            &[],
-            "PROCESS_ROLES=broker ADVERTISED_LISTENERS=A://a:1,B://[::1]:2,",
-            LISTENERS,
-            "A://:1,B://:2",
-        );
-        check(&[], broker, "log.dirs", VOLUME);
-        check(&[], "LOG_DIR=/data", "log.dirs", "unset");
-        check(&["tmp/kafka-logs/.lock"], broker, "log.dirs", "kafka-logs");
-        check(&["tmp/kafka-logs/.lock", on_volume], broker, "log.dirs", VOLUME);
-        check(&["tmp/kafka-logs/meta.properties", on_volume], broker, "log.dirs", "kafka-logs");
-    }
+fn read_text(path: &Path) -> Result<String, Invalid> {
+    let refuse = |message: String| Invalid { place: path.display().to_string(), message };
+    let user = rustix::process::geteuid().as_raw();
+    let bytes = fs::read(path)
+        .map_err(|error| refuse(format!("{error}. Mount a file there that user {user} can read")))?;
+    text::decode(&bytes).map_err(|fault| refuse(fault.to_string()))
+}
 
-    #[test]
-    fn zookeeper_is_refused_and_options_of_the_jvm_are_named() {
-        assert!(configure(&[], "ZOOKEEPER_CONNECT=z:2181").unwrap_err().place.contains(ZOOKEEPER));
-        let warnings = configure(&[], "HEAP_OPTS=-Xmx1g").unwrap().warnings();
-        let with_jaas_file = configure(&[], "OPTS=-Djava.security.auth.login.config=/f").unwrap().warnings();
-        assert_eq!(with_jaas_file, warnings[1..]);
-        assert_eq!(warnings[0], "KAFKA_HEAP_OPTS: no effect, because Barnabas has no JVM");
-    }
+fn invalid_variable(name: &str, message: impl Into<String>) -> Invalid {
+    Invalid { place: ValueSource::Environment(name.to_owned()).to_string(), message: message.into() }
 }

@@ -8,10 +8,11 @@ use super::{ConfigurationValues, ValueSource};
 
 pub const LISTENERS: &str = "listeners";
 pub const ADVERTISED: &str = "advertised.listeners";
-const CONTROLLER_NAMES: &str = "controller.listener.names";
+pub const CONTROLLER_NAMES: &str = "controller.listener.names";
 pub const VOTERS: &str = "controller.quorum.voters";
 pub const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
-const ROLES: &str = "process.roles";
+pub const ROLES: &str = "process.roles";
+pub const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 const CLIENTS: &str = "PLAINTEXT://localhost:9092";
 
 /// One entry of `listeners`.
@@ -19,7 +20,7 @@ const CLIENTS: &str = "PLAINTEXT://localhost:9092";
 pub struct Address<'a> {
     pub name: &'a str,
     /// The host name or IP address. An IPv6 address keeps its brackets.
-    host: &'a str,
+    pub host: &'a str,
     pub port: u16,
 }
 

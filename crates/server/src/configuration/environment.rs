@@ -9,10 +9,13 @@ use super::{ConfigurationValues, Invalid, PROVIDER, ValueSource};
 /// Environment variables that are known not to be settings. They are used by Kafka's scripts or by Barnabas itself, or
 /// Kubernetes sets them for a service named `kafka`. An entry that ends with `_` is a prefix and matches every name
 /// that starts with it.
-const OTHERS: [&str; 14] = [
+const OTHERS: [&str; 17] = [
+    "BARNABAS_APPLY_FILE",
     "BARNABAS_COMMAND_CONFIG",
     "BARNABAS_LOG",
     "BARNABAS_LOG_FORMAT",
+    "KAFKA_CREATE_TOPICS",
+    "KAFKA_CREATE_TOPICS_SEPARATOR",
     "KAFKA_DEBUG",
     "KAFKA_GC_LOG_OPTS",
     "KAFKA_HEAP_OPTS",
@@ -51,7 +54,7 @@ pub fn environment_variables() -> Result<BTreeMap<String, String>, Invalid> {
         let name = name.to_string_lossy().into_owned();
         if let Ok(value) = value.into_string() {
             variables.insert(name, value);
-        } else if environment_key(&name).is_some_and(|key| is_setting(&key)) {
+        } else if environment_key(&name).is_some_and(|key| is_setting(key.trim_start_matches("cfg."))) {
             let place = ValueSource::Environment(name).to_string();
             return Err(Invalid { place, message: "the value must be text in UTF-8".to_owned() });
         }
@@ -59,7 +62,7 @@ pub fn environment_variables() -> Result<BTreeMap<String, String>, Invalid> {
     Ok(variables)
 }
 
-fn is_setting(key: &str) -> bool {
+pub(super) fn is_setting(key: &str) -> bool {
     let prefixes = [PROVIDER, "listener.name.", "rsm.config.", "rlmm.config."];
     lookup(Scope::Broker, key).is_some() || prefixes.iter().any(|prefix| key.starts_with(prefix))
 }
@@ -74,7 +77,7 @@ fn similar_setting(name: &str, key: &str) -> Option<&'static str> {
     did_you_mean(key, registry::all(Scope::Broker).map(|row| row.name))
 }
 
-fn environment_key(name: &str) -> Option<String> {
+pub(super) fn environment_key(name: &str) -> Option<String> {
     let (prefix, rest) = match (name.strip_prefix("KAFKA_"), name.strip_prefix("BARNABAS_")) {
         (Some(rest), _) => ("", rest),
         (_, Some(rest)) => ("barnabas.", rest),
@@ -111,6 +114,7 @@ mod tests {
             ("KAFKA_SERVICE_HOST", None),
             ("KAFKA_PORT_9092_TCP_ADDR", None),
             ("KAFKA_SOMETHING_OF_MINE", None),
+            ("BARNABAS_APPLY_FILE", None),
             ("BARNABAS_LOG", None),
             ("BARNABAS_LOG_FORMAT", None),
             ("NUM_PARTITONS", None),

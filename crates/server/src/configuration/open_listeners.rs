@@ -19,7 +19,7 @@ pub fn open_listeners_warning(config: &StaticConfig, listeners: &[Listener]) -> 
 }
 
 /// Other host names count as reachable, because a check of the configuration does not wait for DNS.
-fn is_loopback(host: &str) -> bool {
+pub fn is_loopback(host: &str) -> bool {
     host.eq_ignore_ascii_case("localhost")
         || host.parse().is_ok_and(|ip: IpAddr| ip.to_canonical().is_loopback())
 }

@@ -4,15 +4,14 @@
 
 use std::path::Path;
 
-use super::defaults::{ADVERTISED, Address, BOOTSTRAP_SERVERS, LISTENERS, next_port};
+use super::defaults::{ADVERTISED, Address, BOOTSTRAP_SERVERS, LISTENERS, PROTOCOL_MAP, ROLES, next_port};
 use super::{ConfigurationValues, Invalid, ValueSource};
 use crate::example_commands::{program, quoted};
 
 const FLAG: ValueSource = ValueSource::Flag("--single-node");
-const ROLES: &str = "process.roles";
-const PROTOCOL_MAP: &str = "listener.security.protocol.map";
 /// Keys whose values move into `node.id` and the listeners.
-const REPLACED: [&str; 5] = ["broker.id", "host.name", "port", "advertised.host.name", "advertised.port"];
+pub(super) const REPLACED: [&str; 5] =
+    ["broker.id", "host.name", "port", "advertised.host.name", "advertised.port"];
 /// Keys whose defaults need three brokers.
 const FACTORS: [&str; 2] = ["offsets.topic.replication.factor", "transaction.state.log.replication.factor"];
 
@@ -60,7 +59,6 @@ impl ConfigurationValues {
         let Changes { remove, set } = self.single_node_changes();
         let program = program();
         let mut text = "zookeeper.connect: ZooKeeper is no longer supported.".to_owned();
-        // A container's settings come from its environment, and it takes no flags.
         if matches!(self.place("zookeeper.connect"), Some(ValueSource::File(..))) {
             let file = quoted(Path::new(&self.source));
             text += &format!(" To run this file as a single node:\n  {program} server {file} --single-node");
@@ -80,14 +78,24 @@ impl ConfigurationValues {
         )
     }
 
+    /// The listener and the advertised listener that the keys from before `listeners` describe.
+    pub(super) fn listener_of_host_and_port(&self) -> (String, Option<String>) {
+        let host = self.filled("host.name").unwrap_or_default();
+        let port = self.filled("port").unwrap_or("9092");
+        let advertised_host = self.filled("advertised.host.name");
+        let advertised_port = self.filled("advertised.port");
+        let advertised =
+            format!("PLAINTEXT://{}:{}", advertised_host.unwrap_or(host), advertised_port.unwrap_or(port));
+        let is_advertised = advertised_host.or(advertised_port).is_some();
+        (format!("PLAINTEXT://{host}:{port}"), is_advertised.then_some(advertised))
+    }
+
     fn single_node_changes(&self) -> Changes {
-        let value =
-            |key: &str| self.values.get(key).map(|(value, _)| value.as_str()).filter(|it| !it.is_empty());
+        let value = |key: &str| self.filled(key);
         // With -1, ZooKeeper generated an id.
         let id = value("node.id").or(value("broker.id")).filter(|id| *id != "-1").unwrap_or("1");
-        let host = value("host.name").unwrap_or_default();
-        let port = value("port").unwrap_or("9092");
-        let clients = value(LISTENERS).map_or_else(|| format!("PLAINTEXT://{host}:{port}"), str::to_owned);
+        let (listener, advertised) = self.listener_of_host_and_port();
+        let clients = value(LISTENERS).map_or(listener, str::to_owned);
         let addresses: Vec<Address<'_>> = clients.split(',').filter_map(Address::parse).collect();
         let controller = format!("localhost:{}", next_port(&addresses));
         let mut set = vec![
@@ -97,11 +105,8 @@ impl ConfigurationValues {
             ("controller.listener.names", "CONTROLLER".to_owned()),
             (BOOTSTRAP_SERVERS, controller),
         ];
-        let advertised_host = value("advertised.host.name");
-        let advertised_port = value("advertised.port");
-        if value(ADVERTISED).is_none() && advertised_host.or(advertised_port).is_some() {
-            let address = format!("{}:{}", advertised_host.unwrap_or(host), advertised_port.unwrap_or(port));
-            set.push((ADVERTISED, format!("PLAINTEXT://{address}")));
+        if value(ADVERTISED).is_none() {
+            set.extend(advertised.map(|listener| (ADVERTISED, listener)));
         }
         // Kafka maps a controller's listener to PLAINTEXT by default only if no listener is secured.
         if let Some(map) = value(PROTOCOL_MAP) {

@@ -5,8 +5,8 @@ use std::path::Path;
 
 use metadata::configs::StaticConfig;
 
-use super::defaults::ADVERTISED;
-use super::{ConfigurationValues, Invalid, ValueSource};
+use crate::configuration::defaults::ADVERTISED;
+use crate::configuration::{ConfigurationValues, Invalid, ValueSource};
 
 const FOLDER: &str = "etc/kafka/secrets";
 
@@ -36,9 +36,8 @@ impl ConfigurationValues {
     /// Call this when the listeners are known.
     pub(super) fn add_secret_files(&mut self, root: &Path, files: &[SecretFile]) -> Result<(), Invalid> {
         let Ok(config) = StaticConfig::parse(&self.values()) else { return Ok(()) };
-        if !files.is_empty() && !uses_tls(&config) {
-            let names: Vec<&str> = files.iter().map(|file| file.variable).collect();
-            self.read_warnings.push(format!("{}: no effect, because no listener uses TLS", names.join(", ")));
+        if !uses_tls(&config) {
+            self.warn_of_unused(files.iter().map(|file| file.variable.to_owned()), "no listener uses TLS");
             return Ok(());
         }
         for file in files {
@@ -80,7 +79,7 @@ fn unescaped(value: &str) -> String {
     }
 }
 
-fn uses_tls(config: &StaticConfig) -> bool {
+pub(super) fn uses_tls(config: &StaticConfig) -> bool {
     let own = config.listeners.iter().map(|listener| &listener.name);
     let mut all = own.chain(&config.controller_listener_names).chain([&config.inter_broker_listener]);
     all.any(|name| config.listener_security.get(name).is_some_and(|protocol| protocol.has_tls()))

@@ -1,0 +1,188 @@
+//! Chooses a container's log directory, and protects the data that is already there.
+//!
+//! Releases up to 0.3.0 ignored Bitnami's variables, and made each such container a single node on this image's volume.
+//! That data keeps its directory and its identity, because it would be lost in any other quorum.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use metadata::configs::{StaticConfig, Voter};
+use platform::OsFileSystem;
+use raft::QuorumState;
+
+use super::Container;
+use super::zookeeper::{SINGLE, VARIABLE};
+use crate::configuration::Invalid;
+use crate::configuration::defaults::{ADVERTISED, CONTROLLER_NAMES, LISTENERS, ROLES, VOTERS};
+use crate::directories::{is_formatted, paths};
+use crate::node_config::metadata_log_directory;
+use crate::start_check::check_writable;
+
+const VOLUME: &str = "var/lib/kafka/data";
+const OF_KAFKA: &str = "tmp/kafka-logs";
+const OF_BITNAMI: &str = "bitnami/kafka/data";
+const OF_WURSTMEISTER: &str = "kafka";
+const LOG_DIRS: &str = "log.dirs";
+const METADATA_DIR: &str = "metadata.log.dir";
+const METADATA_LOG: &str = "__cluster_metadata-0";
+
+impl Container {
+    /// The default directory of Apache Kafka's image.
+    fn apache_directory(&self) -> PathBuf {
+        self.root.join(if self.apache_keys.contains(ROLES) { OF_KAFKA } else { "tmp/kraft-combined-logs" })
+    }
+
+    /// Keeps the directory that earlier releases would use, if it has data. Returns the id in a single node's data, if
+    /// Bitnami's variables may contradict it.
+    pub(super) fn keep_earlier_data(&mut self) -> Option<i32> {
+        if !self.apache_keys.contains(LOG_DIRS) && !self.apache_keys.contains("log.dir") {
+            let defaults = [self.apache_directory(), self.root.join(VOLUME)];
+            let stored = defaults.into_iter().find(|path| is_formatted(&OsFileSystem, path))?;
+            let wanted = self.given.existing(LOG_DIRS).map(|(path, _)| PathBuf::from(path));
+            if let Some(wanted) = wanted.or(self.mounted_directory()).filter(|wanted| *wanted != stored) {
+                self.given.read_warnings.push(format!(
+                    "the data is in {0} from an earlier start, so {1} is not used. Mount a volume at {0} to keep it",
+                    stored.display(),
+                    wanted.display()
+                ));
+            }
+            self.given.replace(LOG_DIRS, stored.display().to_string());
+        }
+        let first = PathBuf::from(self.given.existing(LOG_DIRS)?.0.split(',').next()?.trim());
+        if !self.apache_keys.contains(METADATA_DIR)
+            && first.join(METADATA_LOG).exists()
+            && self.given.values.remove(METADATA_DIR).is_some()
+        {
+            self.given.warn_of_unused(
+                [METADATA_DIR.to_owned()],
+                &format!("the metadata is in {}", first.display()),
+            );
+        }
+        let has_list = self.replacement.as_deref().is_some_and(|value| value != SINGLE);
+        if !self.is_bitnami || has_list || self.apache_keys.contains(VOTERS) {
+            return None;
+        }
+        let voters = stored_voters(&self.given.filled(METADATA_DIR).map_or(first.clone(), PathBuf::from))?;
+        // A broker beside a single controller also stores one voter.
+        let id = storage::MetaProperties::read(&OsFileSystem, &first).ok()??.node_id.0;
+        (voters == BTreeSet::from([id])).then_some(id)
+    }
+
+    /// Makes the node the only member of its cluster, with the stored id.
+    pub(super) fn keep_single_node(&mut self, id: i32) {
+        let Ok(config) = StaticConfig::parse(&self.given.values()) else { return };
+        if config.node_id == id && matches!(&config.voters[..], [only] if only.id == id) {
+            return;
+        }
+        self.given.read_warnings.push(format!(
+            "{} holds a cluster of the single node {id}, as releases up to 0.3.0 made it from Bitnami's variables. The \
+             node keeps this id and stays alone. For the configured id and quorum, start with empty volumes, and copy \
+             the topics with `barnabas mirror`",
+            config.log_dirs.join(", ")
+        ));
+        let needs_others = |key: &str| key.ends_with("replication.factor") || key == "min.insync.replicas";
+        self.given.values.retain(|key, _| !needs_others(key) || self.apache_keys.contains(key));
+        if let (false, Some(port)) = (config.roles.broker, self.controller_port()) {
+            return self.set_quorum(id, &[Voter { id, host: "localhost".to_owned(), port }]);
+        }
+        // The configured quorum must not reach this controller, which may have the same cluster id.
+        for key in [LISTENERS, ADVERTISED] {
+            let mut kept = self.given.addresses(key);
+            kept.retain(|it| !config.controller_listener_names.contains(&it.name.to_ascii_uppercase()));
+            let kept: Vec<String> =
+                kept.iter().map(|it| format!("{}://{}:{}", it.name, it.host, it.port)).collect();
+            if !kept.is_empty() {
+                self.given.replace(key, kept.join(","));
+            }
+        }
+        self.given.values.remove(CONTROLLER_NAMES);
+        self.add_only_controller(id);
+    }
+
+    /// The directory in a volume that is mounted where Bitnami's or wurstmeister's image has its data.
+    fn mounted_directory(&self) -> Option<PathBuf> {
+        if self.is_mounted(OF_BITNAMI) && !self.is_for_apache() {
+            return Some(self.root.join(OF_BITNAMI));
+        }
+        if self.replacement.is_none() || !self.is_mounted(OF_WURSTMEISTER) {
+            return None;
+        }
+        // That image names the directory after the host name, which changes with each new container by default.
+        let named = |name: &str| self.root.join(OF_WURSTMEISTER).join(format!("kafka-logs-{name}"));
+        let of_host = self.variable("HOSTNAME").map(named).filter(|path| path.exists());
+        Some(of_host.unwrap_or_else(|| named(&self.node_id().unwrap_or(1).to_string())))
+    }
+
+    pub(super) fn add_log_directory(&mut self) {
+        if self.given.existing(LOG_DIRS).is_some() {
+            return;
+        }
+        // Kafka's directories are not part of this image, so the user has mounted one that exists.
+        let mut of_kafka = vec![self.apache_directory()];
+        of_kafka.extend(self.replacement.is_some().then(|| self.root.join(OF_KAFKA)));
+        let mounted = self.mounted_directory().or(of_kafka.into_iter().find(|path| path.exists()));
+        let directory = mounted.unwrap_or_else(|| self.volume_or_fallback());
+        self.given.add_missing(LOG_DIRS, &directory.to_string_lossy());
+    }
+
+    /// If the volume's host directory is missing, Docker creates it owned by root, so it may not be writable. Kafka
+    /// starts anyway because it never uses the volume, so warn and fall back instead of failing.
+    fn volume_or_fallback(&mut self) -> PathBuf {
+        let volume = self.root.join(VOLUME);
+        let is_empty = fs::read_dir(&volume).is_ok_and(|mut entries| entries.next().is_none());
+        // Files with ZooKeeper are for images that do use the volume.
+        if self.replacement.is_some() || !is_empty || check_writable(&volume).is_ok() {
+            return volume;
+        }
+        let fallback = self.apache_directory();
+        self.given.read_warnings.push(format!(
+            "cannot write to {}, so the data is in {} and is deleted with the container. To keep data, give the volume \
+             to user {}",
+            volume.display(),
+            fallback.display(),
+            rustix::process::geteuid().as_raw()
+        ));
+        fallback
+    }
+
+    /// Refuses data whose partitions the node would not find in its cluster's metadata.
+    pub(super) fn check_stored_data(&self, config: &StaticConfig) -> Result<(), Invalid> {
+        let metadata = metadata_log_directory(config);
+        let refuse =
+            |path: &Path, message: String| Err(Invalid { place: path.display().to_string(), message });
+        if config.roles.controller
+            && !metadata.join(METADATA_LOG).exists()
+            && let Some(path) = paths(config).iter().find(|path| is_from_zookeeper(path))
+        {
+            let message = "a broker with ZooKeeper wrote this data, and only ZooKeeper knows its topics. Nothing was \
+                           changed. Start with an empty volume. To keep the records, run the old cluster beside the new \
+                           one and copy them with `barnabas mirror`, or migrate it to KRaft with Kafka 3.9 first";
+            return refuse(path, message.to_owned());
+        }
+        // New voters with empty logs could outvote the old ones.
+        let listed: BTreeSet<i32> = config.voters.iter().map(|voter| voter.id).collect();
+        match stored_voters(&metadata) {
+            Some(stored) if self.replacement.is_some() && stored != listed => {
+                let message = format!(
+                    "this data belongs to a cluster of the brokers {stored:?}, but {VARIABLE} now gives {listed:?}. \
+                     Restore the earlier value, or start all brokers with empty volumes"
+                );
+                refuse(&metadata, message)
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn stored_voters(directory: &Path) -> Option<BTreeSet<i32>> {
+    let bytes = fs::read(directory.join(METADATA_LOG).join("quorum-state")).ok()?;
+    let voters: BTreeSet<i32> = QuorumState::static_voters(&bytes)?.iter().map(|id| id.0).collect();
+    (!voters.is_empty()).then_some(voters)
+}
+
+fn is_from_zookeeper(directory: &Path) -> bool {
+    let bytes = fs::read(directory.join("meta.properties")).unwrap_or_default();
+    let entries = text::properties::parse(&bytes).unwrap_or_default();
+    entries.iter().any(|entry| entry.key == "version" && entry.value.trim() == "0")
+}
