@@ -1,5 +1,6 @@
 //! Converts the checked configuration into the broker's typed settings.
 
+use std::net::{IpAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -11,7 +12,7 @@ use metadata::configs::{Listener as Address, StaticConfig};
 use platform::KernelVersion;
 use types::NodeId;
 
-use crate::configuration::{absolute, resolve_variables};
+use crate::configuration::{absolute, is_loopback, resolve_variables};
 use crate::transport::ListenerSecurity;
 
 /// The identity of a node. Formatting writes it to `meta.properties` in each log directory.
@@ -92,7 +93,13 @@ pub fn listener(config: &StaticConfig, bound: &Address, port: u16) -> Listener {
     let advertised =
         if is_controller { &config.advertised_controller_listeners } else { &config.advertised_listeners };
     let advertised = advertised.iter().find(|address| address.name == bound.name).unwrap_or(bound);
-    let host = if advertised.host.is_empty() { host_name() } else { advertised.host.clone() };
+    let host = match advertised.host.as_str() {
+        "" => host_name(),
+        host if is_controller && is_wildcard(host) => {
+            controller_host(config).unwrap_or_else(|| host.to_owned())
+        }
+        host => host.to_owned(),
+    };
     Listener {
         name: Arc::from(bound.name.as_str()),
         security_protocol: Arc::from(bound.protocol.name()),
@@ -100,6 +107,21 @@ pub fn listener(config: &StaticConfig, bound: &Address, port: u16) -> Listener {
         // With port 0 the system chooses the port, and that port is advertised.
         advertised_port: if advertised.port == 0 { port } else { advertised.port },
         is_controller,
+    }
+}
+
+fn is_wildcard(host: &str) -> bool {
+    host.parse().is_ok_and(|ip: IpAddr| ip.is_unspecified())
+}
+
+/// The name of a controller that listens on `0.0.0.0`. If it announced that address as the leader's, each follower
+/// would connect to itself.
+fn controller_host(config: &StaticConfig) -> Option<String> {
+    let is_routable = |host: &str| !is_wildcard(host) && !is_loopback(host);
+    match config.voters.iter().find(|voter| voter.id == config.node_id) {
+        Some(own) if is_routable(&own.host) => Some(own.host.clone()),
+        // The wildcard works among the nodes of one machine, whose name may not resolve.
+        _ => Some(host_name()).filter(|name| (name.as_str(), 0).to_socket_addrs().is_ok()),
     }
 }
 
@@ -205,6 +227,22 @@ fn settings(config: &StaticConfig) -> Settings {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_controller_on_all_addresses_announces_its_name_among_the_voters() {
+        for (listeners, host) in [("C://0.0.0.0:1", "two"), ("C://[::]:1", "two"), ("C://other:1", "other")] {
+            let settings = [
+                ("process.roles", "controller"),
+                ("node.id", "2"),
+                ("controller.listener.names", "C"),
+                ("controller.quorum.voters", "1@one:1,2@two:1"),
+                ("listeners", listeners),
+            ];
+            let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned()));
+            let config = StaticConfig::parse(&settings.into()).unwrap();
+            assert_eq!(&*listener(&config, &config.listeners[0], 1).advertised_host, host);
+        }
+    }
 
     #[test]
     fn an_old_kernel_syncs_each_log_at_shutdown() {
