@@ -122,7 +122,9 @@ round_trip 127.0.0.1:29092
 
 use zookeeper-cluster
 refuses BARNABAS_REPLACE_ZOOKEEPER=single compose run --rm kafka1
-BROKERS=1@kafka1,2@kafka2,3@kafka3 up kafka{1,2,3}
+export BROKERS=1@kafka1,2@kafka2,3@kafka3
+refuses "Add User:broker" compose run --rm --use-aliases -e KAFKA_SUPER_USERS=User:ann kafka1
+up kafka{1,2,3}
 round_trip 127.0.0.1:29092
 refuses SASL compose exec -T kafka1 timeout 5 kafka-metadata-quorum --bootstrap-controller kafka2:9181 describe --status
 BROKERS=single up

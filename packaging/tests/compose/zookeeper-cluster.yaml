@@ -11,6 +11,7 @@ x-shared: &shared
   KAFKA_LISTENER_NAME_INSIDE_SCRAM___SHA___256_SASL_JAAS_CONFIG: >-
     org.apache.kafka.common.security.scram.ScramLoginModule required username="broker" password="of-brokers";
   KAFKA_AUTHORIZER_CLASS_NAME: kafka.security.authorizer.AclAuthorizer
+  KAFKA_SUPER_USERS: User:broker
   KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND: "true"
   KAFKA_DEFAULT_REPLICATION_FACTOR: 3
   KAFKA_MIN_INSYNC_REPLICAS: 3

@@ -104,6 +104,7 @@ impl Container {
             container.add_bitnami_sasl(&config)?;
             container.warn_of_scram_users_in_zookeeper(&config);
             container.secure_added_controller(&config)?;
+            container.require_super_user(&config)?;
             container.check_stored_data(&config)?;
         }
         Ok(container)

@@ -1,7 +1,8 @@
 //! Makes a broker a controller too. The new listener gets the security of the listener between the brokers, so it
 //! admits no client that the other one refuses.
 
-use metadata::configs::{StaticConfig, Voter};
+use metadata::configs::authorizer::{CLASS_NAME, SUPER_USERS, super_users};
+use metadata::configs::{SecurityProtocol, StaticConfig, Voter};
 use sasl::{ScramHash, listener_properties};
 
 use super::bitnami_sasl::{BROKER, CONTROLLER, JAAS, MECHANISMS, jaas_key};
@@ -85,6 +86,35 @@ impl Container {
         for key in INTERNAL_FACTORS {
             self.given.add_missing(key, &voters.len().min(3).to_string());
         }
+    }
+
+    /// Controllers elect a leader before they can read the ACLs, so only super users get a vote. The brokers do not
+    /// become super users unasked, because clients may have the same principal.
+    pub(super) fn require_super_user(&self, config: &StaticConfig) -> Result<(), Invalid> {
+        if !self.has_added_controller || config.voters.len() < 2 || self.given.filled(CLASS_NAME).is_none() {
+            return Ok(());
+        }
+        let between = &config.inter_broker_listener;
+        let principal = match config.listener_security.get(between) {
+            Some(SecurityProtocol::Plaintext) => Some("User:ANONYMOUS".to_owned()),
+            Some(protocol) if protocol.has_sasl() => {
+                let mechanism = config.str(BROKER.mechanism).unwrap_or_default();
+                let login = listener_properties(&self.with_jaas_file()?, between, mechanism);
+                let account = sasl::user_info(&login).unwrap_or_default();
+                account.split_once(':').map(|(user, _)| format!("User:{user}"))
+            }
+            _ => None,
+        };
+        // A principal from a certificate or a token is not known here, so any super user may be the right one.
+        if super_users(&config.given).any(|listed| principal.as_ref().is_none_or(|own| own == listed)) {
+            return Ok(());
+        }
+        let message = format!(
+            "with an authorizer, the brokers must be super users to elect a controller. Add {} to {SUPER_USERS} \
+             (KAFKA_SUPER_USERS). If clients have that principal too, first give the brokers their own login on {between}",
+            principal.as_deref().unwrap_or("their principals")
+        );
+        Err(self.given.invalid(CLASS_NAME, message))
     }
 
     /// Call this when the other listeners have their security settings.
