@@ -32,12 +32,15 @@ security.tls.secretName=a need security.enabled
 external.type=NodePort external.allowAnonymous
 security.enabled=true,external.type=LoadBalancer,external.host=a needs {id}
 security.enabled=true,apply.users[0].name=admin the chart's own user
+external.type=NodePort,config.listener\.security\.protocol\.map=EXTERNAL:SSL external.allowAnonymous
+security.enabled=true,external.type=NodePort,external.trafficPolicy=Cluster needs external.host
 apply.delete[0]=topics apply.topics is empty
 apply.connectors[0].name=a needs connect.enabled
 console.enabled=true,config.barnabas\.console\.listener=auto its service cannot reach it
 END
 
 cat >extras.yaml <<'END'
+apply: { topics: [{ name: orders }] }
 clusterId: it's $(text)
 config: { log.retention.ms: 86400000 }
 env: [{ name: BARNABAS_METRICS_LISTENER, value: "0.0.0.0:9500" }]
@@ -62,6 +65,10 @@ render --values extras.yaml --set maintenance.commandConfig=/admin | has "name: 
 # Only the nodes' own settings restart them.
 [ "$(pods)" = "$(pods --set 'replicas=5,formatEmptyVolumes=false,apply.topics[0].name=a')" ]
 [ "$(pods)" != "$(pods --set 'config.num\.partitions=2')" ]
+outside=external.allowAnonymous=true,external.type
+[ "$(pods --set $outside=NodePort)" != "$(pods --set $outside=NodePort,external.firstNodePort=30000)" ]
+render --kube-version 1.33.0 --set racks.enabled=true,$outside=LoadBalancer,external.withoutNodePorts=true |
+    has "initialDelaySeconds: 30" 'zone","operator":"Exists"' "allocateLoadBalancerNodePorts: false"
 
 # Argo CD renders the chart for each sync, so nothing may be random.
 secured=(--values "$tests/kubernetes/secured.yaml")

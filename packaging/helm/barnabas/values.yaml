@@ -67,6 +67,8 @@ external:
   annotations: {}
   # The networks that a load balancer admits, for example [203.0.113.0/24].
   sourceRanges: []
+  # A load balancer also has node ports, which bypass sourceRanges. One that routes directly to pods can do without.
+  withoutNodePorts: false
   # Local or Cluster. The default is Local for node ports without `host`.
   trafficPolicy: ""
   # Allows such access without security.enabled.

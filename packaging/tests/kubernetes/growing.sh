@@ -35,12 +35,17 @@ seq 100 | tee acknowledged | as anonymous produce orders
 prints "at localhost:29090" kcat -L -b "barnabas.$services:19095"
 prints orders curl --fail "http://barnabas-console.$services:8080/topics"
 
-upgrade --set replicas=3
+# The second upgrade does what the first one has not reached.
+upgrade --set replicas=3 --no-hooks
+upgrade
 prints min.insync.replicas=2 as anonymous configs --describe --entity-type brokers --entity-default
 as anonymous topics create wide --partitions 3
 upgrade_fails "replica" --set replicas=2
 as anonymous topics delete wide
 as anonymous topics create spread --partitions 6 --replication-factor 1
+kubectl delete statefulset barnabas --cascade=orphan
+refuses "Upgrade with replicas=3 first" upgrade --set replicas=1
+upgrade --no-hooks
 upgrade --set replicas=1
 soon eval '[ "$(as anonymous kafka-topics --describe --topic spread | grep -c "Leader: 0")" = 6 ]'
 kubectl wait --for delete pod/barnabas-{1,2} --timeout 150s

@@ -41,6 +41,7 @@ client_file guest second
 as guest topics list
 
 upgrade_fails "running nodes have another CA or password" --set security.nodePasswordSecret=guest
+upgrade_fails "issuerRef cannot change" --set security.tls.issuerRef.name=other,external.host=kafka.example.com
 upgrade_fails "security.enabled sets listeners" --set config.listeners=PLAINTEXT://:9092
 
 # sync_job NAME ARGUMENT...: starts a hook as Argo CD does, rendered without a look at the cluster.

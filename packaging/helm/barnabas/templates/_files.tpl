@@ -45,6 +45,7 @@ values: |
     "rack_label" (include "barnabas.rackLabel" .)
     "external_type" (.Values.external).type
     "external_host" (.Values.external).host
+    "first_node_port" (int (.Values.external).firstNodePort)
     "console_hosts" (join "," $consoleHosts)
     "registry_url" ($services.registry).url
     "connect_url" ($services.connect).url

@@ -23,16 +23,17 @@ Stop all nodes, which keeps their volumes, and repeat the upgrade: kubectl -n {{
 {{- end }}
 
 {{/*
-The min.insync.replicas to store as the cluster's default, which overrides the nodes' files. It is empty unless the
-values change it, because someone may have set the default by hand.
+The min.insync.replicas to store as the cluster's default, which overrides the nodes' files. It is empty until the values
+change it, because someone may have set the default by hand. Then it stays, because that upgrade may fail before its job.
 */}}
 {{- define "barnabas.newMinimum" -}}
-{{- $wanted := get (include "barnabas.config" . | fromJson) "min.insync.replicas" }}
-{{- $before := (include "barnabas.installed" . | fromJson).properties }}
-{{- if or (include "barnabas.lacksCredentials" .) (not (regexMatch "^[0-9]+$" $wanted)) }}
-{{- else if $before }}
-{{- if ne (regexFindAll "(?m)^min\\.insync\\.replicas=.*" $before -1 | last) (print "min.insync.replicas=" $wanted) }}{{ $wanted }}{{ end }}
-{{- else if hasKey (.Values.config | default dict) "min.insync.replicas" }}
+{{- $wanted := include "barnabas.setting" (list . "min.insync.replicas") }}
+{{- $state := (include "barnabas.installed" . | fromJson).state }}
+{{- $oldLine := regexFindAll "(?m)^min\\.insync\\.replicas=.*" (get $state "server.properties") -1 | last | default "" }}
+{{- $before := $state.minimum | default (trimPrefix "min.insync.replicas=" $oldLine) }}
+{{- $isGiven := list .Values.config .Values.env | toJson | regexMatch `"(min\.insync\.replicas|KAFKA_MIN_INSYNC_REPLICAS)"` }}
+{{- $mayHaveChanged := empty $before | ternary $isGiven (ne $before $wanted) }}
+{{- if and (or $mayHaveChanged $state.storedMinimum) (regexMatch "^[0-9]+$" $wanted) (not (include "barnabas.lacksCredentials" .)) }}
 {{- $wanted }}
 {{- end }}
 {{- end }}

@@ -80,3 +80,18 @@ httpGet: { path: {{ last . }}, port: metrics, scheme: {{ include "barnabas.metri
 tcpSocket: { port: clients }
 {{- end }}
 {{- end }}
+
+{{/* The value `affinity`. With racks, each of its alternatives also needs a machine that has the label. */}}
+{{- define "barnabas.affinity" -}}
+{{- $affinity := .Values.affinity | default dict | deepCopy }}
+{{- with include "barnabas.rackLabel" . }}
+{{- $hasLabel := dict "key" . "operator" "Exists" }}
+{{- $ofNodes := $affinity.nodeAffinity | default dict }}
+{{- $terms := ($ofNodes.requiredDuringSchedulingIgnoredDuringExecution).nodeSelectorTerms | default (list dict) }}
+{{- range $terms }}
+{{- $_ := set . "matchExpressions" (append (.matchExpressions | default list) $hasLabel) }}
+{{- end }}
+{{- $_ := set $affinity "nodeAffinity" (set $ofNodes "requiredDuringSchedulingIgnoredDuringExecution" (dict "nodeSelectorTerms" $terms)) }}
+{{- end }}
+{{- toJson $affinity }}
+{{- end }}

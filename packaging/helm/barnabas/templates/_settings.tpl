@@ -135,3 +135,11 @@ http{{ if and $listener (or (.Values.security).enabled $hasTls) }}s{{ end }}
 {{- define "barnabas.rackLabel" -}}
 {{- if (.Values.racks).enabled }}{{ .Values.racks.nodeLabel | default "topology.kubernetes.io/zone" }}{{ end }}
 {{- end }}
+
+{{- define "barnabas.issuer" -}}
+{{- with ((.Values.security).tls).issuerRef }}{{ .kind | default "Issuer" }}/{{ .name }}{{ end }}
+{{- end }}
+
+{{- define "barnabas.removesBrokers" -}}
+{{- if and (not (include "barnabas.lacksCredentials" .)) (dig "scalingJob" true (.Values.maintenance | default dict)) }}true{{ end }}
+{{- end }}

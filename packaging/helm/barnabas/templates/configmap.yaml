@@ -23,3 +23,28 @@ data:
   size: {{ quote .Values.storage.size }}
   secured: {{ (.Values.security).enabled | default "" | quote }}
   rackLabel: {{ include "barnabas.rackLabel" . | quote }}
+  issuer: {{ include "barnabas.issuer" . | quote }}
+  replicas: {{ int .Values.replicas | quote }}
+  minimum: {{ include "barnabas.setting" (list . "min.insync.replicas") | quote }}
+  storedMinimum: {{ include "barnabas.newMinimum" . | quote }}
+
+{{- /* Old pods could not start without their files after a reboot, so those stay until a later upgrade. */}}
+{{- $inUse := list }}
+{{- range until (int (include "barnabas.installed" . | fromJson).state.replicas | max .Values.replicas | int) }}
+{{- range ((lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" (include "barnabas.name" $) .)).spec).volumes }}
+{{- if eq .name "config" }}
+{{- $inUse = append $inUse .configMap.name }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- range without (uniq $inUse) (include "barnabas.configMap" .) }}
+{{- with lookup "v1" "ConfigMap" $.Release.Namespace . }}
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .metadata.name }}
+  labels: {{ include "barnabas.labels" $ }}
+data: {{ toJson .data }}
+{{- end }}
+{{- end }}

@@ -23,6 +23,9 @@ spec:
   {{- /* A broker's certificate has the address of its own Kubernetes node, but not those of the others. */}}
   {{- $usesNodeAddress := and (eq $external.type "NodePort") (not $external.host) }}
   externalTrafficPolicy: {{ $external.trafficPolicy | default ($usesNodeAddress | ternary "Local" "Cluster") }}
+  {{- if $external.withoutNodePorts }}
+  allocateLoadBalancerNodePorts: false
+  {{- end }}
   {{- with $external.sourceRanges }}
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}

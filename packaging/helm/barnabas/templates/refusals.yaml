@@ -14,6 +14,14 @@
 {{- if and $installed.isRunning $state.clusterId (ne (toString $state.clusterId) (include "barnabas.clusterId" .)) }}
 {{- fail (printf "clusterId cannot change after the installation: set it to %s" $state.clusterId) }}
 {{- end }}
+{{- if and (not $installed.isRunning) (gt (int $state.replicas) (int .Values.replicas)) (include "barnabas.removesBrokers" .) }}
+{{- fail (printf "Stopped brokers cannot hand over their replicas. Upgrade with replicas=%s first, and then lower it" $state.replicas) }}
+{{- end }}
+{{- /* Only charts up to 0.3.0 have the start script there. */}}
+{{- $listeners := include "barnabas.setting" (list . "listeners") | upper | nospace }}
+{{- if and $installed.isRunning $state.start $listeners (not (regexMatch "(^|,)PLAINTEXT://[^,]*:9092(,|$)" $listeners)) }}
+{{- fail (print "The installed chart has ignored listeners, and serves PLAINTEXT://:9092. Remove the setting, or add that listener. To replace it: " (include "barnabas.fullRestart" .)) }}
+{{- end }}
 {{- /* Kubernetes stores 1024Mi as 1Gi, so the earlier value counts too. */}}
 {{- if and $installed.size $state.size (not (has .Values.storage.size (list $installed.size $state.size))) }}
 {{- fail (printf "A StatefulSet cannot change storage.size from %s. Enlarge each claim, run `kubectl -n %s delete statefulset %s --cascade=orphan`, which keeps the pods, and repeat the upgrade" $state.size .Release.Namespace $name) }}
@@ -22,6 +30,9 @@
 {{- if and $installed.isRunning (ne (empty $state.secured) (not $security.enabled)) }}
 {{- fail (print "security.enabled cannot change while nodes run. " (include "barnabas.fullRestart" .)) }}
 {{- end }}
+{{- if and $installed.isRunning (include "barnabas.issuer" .) (ne (include "barnabas.issuer" .) (toString $state.issuer)) }}
+{{- fail (print "security.tls.issuerRef cannot change while nodes run. " (include "barnabas.fullRestart" .)) }}
+{{- end }}
 {{- if and (not $security.enabled) (or $security.adminPasswordSecret $security.nodePasswordSecret (values ($security.tls | default dict) | compact)) }}
 {{- fail "The values under security need security.enabled=true" }}
 {{- end }}
@@ -29,8 +40,10 @@
 {{- fail "Remove maintenance.commandConfig: with security.enabled, the chart has its own credentials" }}
 {{- end }}
 
-{{- $hasOwnProtocol := include "barnabas.setting" (list . "listener.security.protocol.map") | regexMatch "EXTERNAL:S" }}
-{{- if and $external.type (not (or $security.enabled $external.allowAnonymous $hasOwnProtocol)) }}
+{{- $protocols := include "barnabas.setting" (list . "listener.security.protocol.map") | nospace | splitList "," }}
+{{- $clientAuth := include "barnabas.setting" (list . "listener.name.external.ssl.client.auth") | default (include "barnabas.setting" (list . "ssl.client.auth")) }}
+{{- $hasOwnLogin := or (has "EXTERNAL:SASL_SSL" $protocols) (has "EXTERNAL:SASL_PLAINTEXT" $protocols) (and (has "EXTERNAL:SSL" $protocols) (eq $clientAuth "required")) }}
+{{- if and $external.type (not (or $security.enabled $external.allowAnonymous $hasOwnLogin)) }}
 {{- fail "external.type would open the cluster to everybody who can reach it. Set security.enabled=true, or external.allowAnonymous=true" }}
 {{- end }}
 {{- if and $external.type $security.enabled (not $external.host) (not (include "barnabas.generatesCertificates" .)) }}
@@ -39,6 +52,12 @@
 {{- $isBalanced := eq (toString $external.type) "LoadBalancer" }}
 {{- if and $isBalanced $external.host (gt (int .Values.replicas) 1) (not (contains "{id}" (toString $external.host))) }}
 {{- fail "Each broker has its own load balancer, so external.host needs {id}, as in kafka-{id}.example.com" }}
+{{- end }}
+{{- if and $security.enabled $external.type (not $isBalanced) (not $external.host) (eq (toString $external.trafficPolicy) "Cluster") }}
+{{- fail "external.trafficPolicy=Cluster needs external.host, because a broker's certificate has only the address of its own machine" }}
+{{- end }}
+{{- if and $external.withoutNodePorts $external.type (or (not $isBalanced) $external.firstNodePort) }}
+{{- fail "external.withoutNodePorts needs external.type=LoadBalancer, and no firstNodePort" }}
 {{- end }}
 {{- if and $external.sourceRanges $external.type (not $isBalanced) }}
 {{- fail "external.sourceRanges needs external.type=LoadBalancer. Protect node ports with a firewall" }}

@@ -30,7 +30,7 @@ spec:
       automountServiceAccountToken: {{ (.Values.serviceAccount).automountToken | default false }}
       # The time for maintenance, and then for a clean shutdown.
       terminationGracePeriodSeconds: {{ add (include "barnabas.maintenanceSeconds" .) 300 }}
-      {{- with .Values.affinity }}
+      {{- with include "barnabas.affinity" . | fromJson }}
       affinity: {{ toJson . }}
       {{- end }}
       topologySpreadConstraints:
@@ -107,6 +107,10 @@ spec:
             {{ include "barnabas.probe" (list . "/ready") }}
             periodSeconds: 2
             timeoutSeconds: 5
+            {{- if and (gt (int .Values.replicas) 1) (semverCompare "<1.34.0-0" .Capabilities.KubeVersion.Version) }}
+            # These versions of Kubernetes ignore minReadySeconds for pods that start together.
+            initialDelaySeconds: 30
+            {{- end }}
           resources: {{ toJson .Values.resources }}
           volumeMounts:
             - { name: data, mountPath: /var/lib/kafka/data }

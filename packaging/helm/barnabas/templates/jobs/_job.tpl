@@ -69,7 +69,18 @@ spec:
         {{- range $directory, $secret := .secrets }}
         - { name: chart-{{ $directory }}, secret: { secretName: {{ quote $secret }}, optional: {{ hasPrefix "pre-" $.events }} } }
         {{- end }}
+        {{- /* A claim may be attached to another machine, so the job `apply` mounts only one that has its credentials. */}}
+        {{- $needed := list }}
+        {{- range .inputs.volumeMounts }}
+        {{- if hasPrefix (clean .mountPath) (($values.maintenance).commandConfig | default "") }}
+        {{- $needed = append $needed .name }}
+        {{- end }}
+        {{- end }}
         {{- range .inputs.volumes }}
+        {{- if and .persistentVolumeClaim (eq $.name "apply") (not (has .name $needed)) }}
+        - { name: {{ quote .name }}, emptyDir: {} }
+        {{- else }}
         - {{ toJson . }}
+        {{- end }}
         {{- end }}
 {{- end }}
