@@ -188,6 +188,26 @@ pub struct GroupRow {
     pub offsets: Vec<(Str, i32, i64)>,
 }
 
+/// The traffic of one set of outgoing connections.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PeerTraffic {
+    pub requests: u64,
+    pub responses: u64,
+    pub outgoing_bytes: u64,
+    pub incoming_bytes: u64,
+}
+
+/// What the metadata log has done in the last `duration_us`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LogActivity {
+    pub duration_us: u64,
+    pub appended_records: u64,
+    pub fetched_records: u64,
+    /// The leader's appends that were committed, and the sum of their latencies.
+    pub commits: u64,
+    pub commit_latency_us: u64,
+}
+
 /// The state of the quorum and of the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct QuorumRow {
@@ -195,6 +215,8 @@ pub struct QuorumRow {
     pub state: &'static str,
     /// The node id of the leader, or -1 if it is not known.
     pub leader: i32,
+    /// The node for which this one has voted in the epoch, or -1.
+    pub vote: i32,
     pub epoch: i32,
     pub high_watermark: i64,
     pub log_end_offset: i64,
@@ -212,6 +234,9 @@ pub struct QuorumRow {
     pub partitions: u64,
     pub offline_partitions: u64,
     pub preferred_replica_imbalance: u64,
+    pub unclean_elections: u64,
+    pub activity: LogActivity,
+    pub traffic: PeerTraffic,
     /// The id of each broker, and the `host:port` of its first endpoint.
     pub brokers: Vec<(i32, String)>,
 }

@@ -35,6 +35,7 @@ mod local_broker;
 #[cfg(test)]
 mod local_broker_tests;
 mod log;
+mod log_meter;
 pub mod log_report_format;
 mod log_reports;
 mod metrics;
@@ -92,7 +93,7 @@ use metadata::configs::StaticConfig;
 use metadata::image::{Loader, MetadataImage};
 use platform::{Random, Time};
 use protocol::records::metadata::MetadataRecord;
-use raft::{Input, Output, Raft};
+use raft::{Input, Output, Raft, RaftLog};
 use types::{LeaderEpoch, Offset, Uuid};
 
 use active::Active;
@@ -183,6 +184,7 @@ pub struct Quorum {
     stale_envelopes: stale_envelopes::StaleEnvelopes,
     /// Counters that grow as events happen. The other metrics are computed when they are read.
     metrics: Metrics,
+    log_meter: log_meter::LogMeter,
     /// Ids of the log directories that have failed.
     offline_log_directories: BTreeSet<Uuid>,
     incarnation_id: Uuid,
@@ -355,6 +357,7 @@ impl Quorum {
         }
         self.poll_outage(turn);
         self.poll_events(turn);
+        self.meter_log(turn);
         self.watch_empty_log(turn);
         self.start_flush(turn);
         self.finish_shutdown(turn);
@@ -373,7 +376,10 @@ impl Quorum {
             Output::Flush { generation } => self.flushing.request(generation),
             Output::HighWatermark(offset) => self.high_watermark = self.high_watermark.max(offset),
             Output::LeaderChanged { leader, epoch } => self.on_leader_changed(leader, epoch, turn),
-            Output::SnapshotLoaded(_) => self.reload(turn),
+            Output::SnapshotLoaded(_) => {
+                self.log_meter.on_snapshot_loaded(self.log.end_offset());
+                self.reload(turn);
+            }
             Output::Stopped => {}
         }
     }

@@ -7,6 +7,11 @@ use raft::{RaftLog, RoleName};
 use super::{Quorum, Turn};
 
 impl Quorum {
+    pub(super) fn meter_log(&mut self, turn: &Turn<'_>) {
+        let is_leader = self.raft.role() == RoleName::Leader;
+        self.log_meter.observe(turn.now.monotonic_us, is_leader, self.log.end_offset(), self.high_watermark);
+    }
+
     pub(super) fn report_metrics(&mut self, turn: &mut Turn<'_>) {
         let quotas = self
             .active
@@ -14,7 +19,8 @@ impl Quorum {
             .map(|active| active.mutations.usage(turn.now.monotonic_us))
             .unwrap_or_default();
         let logins = self.authenticator.counts();
-        let metrics = Metrics { quorum: Some(self.quorum_row()), quotas, logins, ..self.metrics.clone() };
+        let row = QuorumRow { activity: self.log_meter.recent(turn.now.monotonic_us), ..self.quorum_row() };
+        let metrics = Metrics { quorum: Some(row), quotas, logins, ..self.metrics.clone() };
         turn.effects.push(Effect::Metrics(Box::new(metrics)));
     }
 
@@ -23,6 +29,11 @@ impl Quorum {
         let mut quorum_row = QuorumRow {
             state: state(self.raft.role()),
             leader: self.raft.leader().map_or(-1, |leader| leader.0),
+            vote: match self.raft.role() {
+                // A leader no longer stores its vote for itself.
+                RoleName::Leader | RoleName::Resigned => self.node.node_id.0,
+                _ => self.raft.persisted().vote.map_or(-1, |vote| vote.id.0),
+            },
             epoch: self.raft.epoch().0,
             high_watermark: self.high_watermark.0,
             log_end_offset: self.log.end_offset().0,
@@ -33,6 +44,8 @@ impl Quorum {
             metadata_version: image.metadata_version().0,
             last_applied_offset: self.applied.0 - 1,
             topics: image.topics.len() as u64,
+            unclean_elections: self.events.unclean_elections,
+            traffic: self.network.traffic(),
             ..QuorumRow::default()
         };
         for broker in image.cluster.brokers.values() {

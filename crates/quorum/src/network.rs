@@ -29,6 +29,10 @@ impl Network {
         self.peers.deadline()
     }
 
+    pub fn traffic(&self) -> actor::metrics::PeerTraffic {
+        self.peers.traffic()
+    }
+
     pub fn address(&self, peer: types::NodeId) -> Option<&Address> {
         self.peers.address(peer)
     }

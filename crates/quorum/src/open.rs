@@ -102,6 +102,7 @@ impl Quorum {
             elections: Default::default(),
             voter_removals: Vec::new(),
             stale_envelopes: Default::default(),
+            log_meter: super::log_meter::LogMeter::new(log.end_offset()),
             early_credentials,
             node,
             config,

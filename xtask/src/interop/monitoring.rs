@@ -34,6 +34,16 @@ const WORKLOAD: &[&str] = &[
     "kafka-consumer-groups --reset-offsets --group readers --topic strict --to-earliest --execute",
     "kafka-console-consumer --topic strict --group readers --max-messages 400",
 ];
+/// What must hold for the metrics of a quorum of three that has recently changed its metadata.
+const QUORUM_QUERIES: &[&str] = &[
+    "count(kafka_server_raftmetrics_current_state{current_state='follower'}) == 2",
+    "count(kafka_server_raftmetrics_current_vote == kafka_server_raftmetrics_current_leader) >= 2",
+    "kafka_server_raftmetrics_append_records_rate > 0 and kafka_server_raftmetrics_commit_latency_avg > 0",
+    "count(kafka_server_raftmetrics_fetch_records_rate > 0) >= 2",
+    "kafka_server_raftchannelmetrics_incoming_byte_total > (kafka_server_raftchannelmetrics_response_total > 0)",
+    "kafka_server_raftchannelmetrics_outgoing_byte_total > (kafka_server_raftchannelmetrics_request_total > 0)",
+    "sum(kafka_cluster_partition_atminisr{topic='strict'}) == 3",
+];
 /// The alerts that the death of node 3 must raise.
 const ONE_NODE_DOWN: &[&str] =
     &["NodeDown", "BrokerFenced", "OfflinePartitions", "UnderMinInSync", "UnderReplicated"];
@@ -79,6 +89,9 @@ pub fn run() -> Result<()> {
     }
     prometheus.wait_for(&mut nodes, "barnabas:consumergroup_lag:sum == 600")?;
     prometheus.wait_for(&mut nodes, "kafka_consumergroup_lag_sum == 600")?;
+    for query in QUORUM_QUERIES {
+        prometheus.wait_for(&mut nodes, query)?;
+    }
     check_dashboard(&prometheus, &mut nodes)?;
     check_alerts(&prometheus, &mut nodes)?;
     check_names(&targets[0])?;

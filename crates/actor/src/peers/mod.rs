@@ -16,10 +16,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use platform::{Random, Time};
-use protocol::{Request, Response};
+use protocol::{Chunk, Request, Response};
 use types::NodeId;
 
 use crate::event::{Address, ConnectionId, Effect, Event};
+use crate::metrics::PeerTraffic;
 use crate::turn::Turn;
 
 use peer::{Peer, PeerOutput};
@@ -90,6 +91,7 @@ pub struct PeerConnections<T> {
     by_connection: BTreeMap<ConnectionId, NodeId>,
     last_connection: u64,
     done: Vec<Done<T>>,
+    traffic: PeerTraffic,
 }
 
 impl<T> PeerConnections<T> {
@@ -101,7 +103,12 @@ impl<T> PeerConnections<T> {
             by_connection: BTreeMap::new(),
             last_connection: 0,
             done: Vec::new(),
+            traffic: PeerTraffic::default(),
         }
+    }
+
+    pub fn traffic(&self) -> PeerTraffic {
+        self.traffic
     }
 
     /// Sets the address of a peer. If it has changed, the old connection is closed and its requests fail.
@@ -195,6 +202,9 @@ impl<T> PeerConnections<T> {
     }
 
     pub fn on_frame(&mut self, now: Time, connection: ConnectionId, frame: Bytes, effects: &mut Vec<Effect>) {
+        self.traffic.responses += 1;
+        // The frame arrives without its size prefix.
+        self.traffic.incoming_bytes += (size_of::<i32>() + frame.len()) as u64;
         let Some((id, peer)) = self.find(connection) else { return };
         let outcome = peer.on_frame(now, frame);
         self.carry_out(now, id, outcome, effects);
@@ -271,7 +281,11 @@ impl<T> PeerConnections<T> {
 
     fn carry_out(&mut self, now: Time, id: NodeId, output: PeerOutput<T>, effects: &mut Vec<Effect>) {
         let PeerOutput { frames, done, broken } = output;
-        effects.extend(frames.into_iter().map(|(connection, chunks)| Effect::Request { connection, chunks }));
+        for (connection, chunks) in frames {
+            self.traffic.requests += 1;
+            self.traffic.outgoing_bytes += chunks.iter().map(Chunk::size).sum::<u64>();
+            effects.push(Effect::Request { connection, chunks });
+        }
         self.done.extend(done.into_iter().map(|(token, result)| Done { token, peer: id, result }));
         if let Some(reason) = broken {
             self.fail(now, id, &reason, Failure::Disconnected, effects);

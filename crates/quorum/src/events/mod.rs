@@ -35,6 +35,8 @@ pub(super) struct ClusterEvents {
     causes: BTreeMap<i32, (LeaderEpoch, String)>,
     partition_changes: PartitionChanges,
     unreported: Vec<ClusterEvent>,
+    /// Only those that this node has decided as the controller, because dashboards add up all nodes.
+    pub unclean_elections: u64,
 }
 
 #[derive(Debug)]
@@ -100,6 +102,8 @@ impl ClusterEvents {
                     && let Some(after) = topic.partitions.get(&index)
                 {
                     self.partition_changes.add((&topic.name, index), &state, after);
+                    let is_own = self.controller == Some((NodeId(self.own_id), epoch));
+                    self.unclean_elections += u64::from(is_own && partitions::is_unclean(&state, after));
                 }
             }
         }

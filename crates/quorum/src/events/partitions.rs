@@ -96,8 +96,10 @@ fn difference<'a>(all: &'a [i32], without: &'a [i32]) -> impl Iterator<Item = i3
 
 /// Whether the new leader may lack records that another replica has. The recovery state alone does not tell, because it
 /// stays set if a clean election follows before the leader has cleared it.
-fn is_unclean(before: &Partition, after: &Partition) -> bool {
-    after.leader_recovery_state == LeaderRecoveryState::Recovering
+pub fn is_unclean(before: &Partition, after: &Partition) -> bool {
+    after.leader != NO_LEADER
+        && after.leader != before.leader
+        && after.leader_recovery_state == LeaderRecoveryState::Recovering
         && after.replicas.len() > 1
         && !before.in_sync_replicas.contains(&after.leader)
         && !before.eligible_leader_replicas.contains(&after.leader)

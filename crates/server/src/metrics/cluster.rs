@@ -1,4 +1,4 @@
-//! Metrics of groups, their lag, the quorum, the controller and the brokers.
+//! Metrics of groups, their lag, the controller and the brokers.
 
 use std::io;
 
@@ -13,7 +13,8 @@ pub fn write(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
     lag(scrape, out)?;
     let nothing = QuorumRow::default();
     let row = scrape.metrics.quorum.as_ref().unwrap_or(&nothing);
-    quorum(row, out)?;
+    super::raft::write(row, out)?;
+    loader(row, out)?;
     controller(row, out)?;
     brokers(scrape.node_id, row, out)
 }
@@ -190,29 +191,8 @@ fn by_topic(
     Ok(())
 }
 
-fn quorum(row: &QuorumRow, out: &mut Exposition<'_>) -> io::Result<()> {
-    out.family("kafka_server_raft_metrics_current_state", "gauge", "1 for the current state of this node.")?;
-    out.sample(&[("state", &row.state)], 1)?;
+fn loader(row: &QuorumRow, out: &mut Exposition<'_>) -> io::Result<()> {
     for (name, help, value) in [
-        (
-            "kafka_server_raft_metrics_current_leader",
-            "Leader of the quorum, -1 if unknown.",
-            row.leader.into(),
-        ),
-        ("kafka_server_raft_metrics_current_epoch", "Epoch of the quorum.", row.epoch.into()),
-        (
-            "kafka_server_raft_metrics_high_watermark",
-            "High watermark of the metadata log.",
-            row.high_watermark,
-        ),
-        ("kafka_server_raft_metrics_log_end_offset", "End of the metadata log.", row.log_end_offset),
-        (
-            "kafka_server_raft_metrics_log_end_epoch",
-            "Epoch of the last record in the metadata log.",
-            row.log_end_epoch.into(),
-        ),
-        ("kafka_server_raft_metrics_number_of_voters", "Voters of the quorum.", row.voters as i64),
-        ("kafka_server_raft_metrics_is_observer", "1 if this node is an observer.", row.is_observer.into()),
         (
             "kafka_server_broker_metadata_metrics_last_applied_record_offset",
             "Last applied offset of the metadata log.",
@@ -267,6 +247,11 @@ fn controller(row: &QuorumRow, out: &mut Exposition<'_>) -> io::Result<()> {
     ] {
         out.gauge(name, help, value)?;
     }
+    out.counter(
+        "kafka_controller_controllerstats_uncleanleaderelections_total",
+        "Unclean elections by this controller.",
+        row.unclean_elections,
+    )?;
     let applied = row.last_applied_offset;
     out.gauge("kafka_controller_kafkacontroller_lastappliedrecordoffset", "Last offset applied.", applied)?;
     let committed = row.high_watermark.saturating_sub(1);

@@ -12,6 +12,7 @@ mod mirrors;
 mod names;
 mod process;
 mod quotas;
+mod raft;
 mod services;
 mod shares;
 #[cfg(test)]

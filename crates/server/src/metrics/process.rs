@@ -1,4 +1,4 @@
-//! Metrics of the process, read from /proc. The names are those of Prometheus' client libraries.
+//! Metrics of the process, read from /proc. The names are those of Prometheus' client libraries and of Kafka.
 
 use std::fmt::Display;
 use std::io;
@@ -52,17 +52,32 @@ pub fn write(out: &mut Exposition<'_>) -> io::Result<()> {
     out.gauge("process_resident_memory_bytes", "Memory in use.", stat.resident_bytes())?;
     out.gauge("process_virtual_memory_bytes", "Addresses in use.", stat.number(20))?;
     out.gauge("process_threads", "Threads.", stat.number(17))?;
-    let started = boot_time() as f64 + seconds(stat.number(19));
+    let boot_time = number_after("btime ", &read("/proc/stat")).unwrap_or(0);
+    let started = boot_time as f64 + seconds(stat.number(19));
     out.gauge("process_start_time_seconds", "When the process began, since 1970.", started)?;
     out.gauge("process_open_fds", "Open file descriptors.", open_files())?;
     let most = rustix::process::getrlimit(rustix::process::Resource::Nofile).current.unwrap_or(u64::MAX);
-    out.gauge("process_max_fds", "File descriptors that may be open.", most)
+    out.gauge("process_max_fds", "File descriptors that may be open.", most)?;
+    let disk = read("/proc/self/io");
+    for (name, help, field) in [
+        (
+            "kafka_server_kafkaserver_linux_disk_read_bytes",
+            "Bytes read from disks, not from the page cache.",
+            "read_bytes:",
+        ),
+        ("kafka_server_kafkaserver_linux_disk_write_bytes", "Bytes written to disks.", "write_bytes:"),
+    ] {
+        out.family(name, "counter", help)?;
+        // A kernel can be built without this accounting.
+        if let Some(bytes) = number_after(field, &disk) {
+            out.sample(&[], bytes)?;
+        }
+    }
+    Ok(())
 }
 
-fn boot_time() -> u64 {
-    let stat = read("/proc/stat");
-    let line = stat.lines().find_map(|line| line.strip_prefix("btime "));
-    line.and_then(|seconds| seconds.trim().parse().ok()).unwrap_or(0)
+fn number_after(prefix: &str, text: &str) -> Option<u64> {
+    text.lines().find_map(|line| line.strip_prefix(prefix))?.trim().parse().ok()
 }
 
 fn open_files() -> usize {

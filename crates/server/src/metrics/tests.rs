@@ -62,6 +62,14 @@ fn scrape() -> Scrape {
     metrics.quorum = Some(QuorumRow {
         state: "leader",
         leader: 1,
+        vote: 1,
+        activity: actor::metrics::LogActivity {
+            duration_us: 40_000_000,
+            appended_records: 80,
+            fetched_records: 20,
+            commits: 4,
+            commit_latency_us: 6000,
+        },
         epoch: 2,
         high_watermark: 40,
         log_end_offset: 40,

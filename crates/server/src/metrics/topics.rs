@@ -42,7 +42,7 @@ const TOPIC_SERIES: [TopicSeries; 8] = [
 /// one.
 type PartitionSeries = (&'static str, &'static str, fn(&PartitionRow) -> Option<i64>);
 
-const PARTITION_SERIES: [PartitionSeries; 16] = [
+const PARTITION_SERIES: [PartitionSeries; 17] = [
     ("kafka_log_log_size", "Bytes of the log.", |row| Some(row.size as i64)),
     ("kafka_log_log_logstartoffset", "First offset of the log.", |row| Some(row.log_start_offset)),
     ("kafka_log_log_logendoffset", "Offset after the last of the log.", |row| Some(row.log_end_offset)),
@@ -55,6 +55,9 @@ const PARTITION_SERIES: [PartitionSeries; 16] = [
         "1 if fewer replicas than min.insync.replicas are in sync.",
         |row| row.is_leader.then_some(row.is_under_min_in_sync().into()),
     ),
+    ("kafka_cluster_partition_atminisr", "1 if just min.insync.replicas are in sync.", |row| {
+        row.is_leader.then_some(row.is_at_min_in_sync().into())
+    }),
     ("kafka_cluster_partition_insyncreplicascount", "Replicas in sync.", |row| {
         row.is_leader.then_some(row.in_sync_replicas.into())
     }),
