@@ -86,12 +86,7 @@ fn login(properties: &Properties) -> Result<Login, sasl::Error> {
         Err(_) if properties.contains_key("sasl.jaas.config") => Properties::new(),
         options => options?,
     };
-    for (key, value) in properties {
-        // The author of a mirror or a connector must not replace the operator's lists.
-        if !(key.starts_with("org.apache.kafka.sasl.oauthbearer.allowed.") && all.contains_key(key)) {
-            all.insert(key.clone(), value.clone());
-        }
-    }
+    all.extend(properties.clone());
     Login::new(&all)
 }
 

@@ -4,7 +4,7 @@
 use super::tokens::quote;
 use super::{CONFIG, Module, parser};
 use crate::Error;
-use crate::properties::{Properties, list, read_text};
+use crate::properties::{Properties, read_text};
 
 const FILE: &str = "java.security.auth.login.config";
 const SECTION_PREFIX: &str = "jaas.section.";
@@ -90,8 +90,9 @@ pub(crate) fn check_allowed(
     value: &str,
 ) -> Result<(), Error> {
     let name = format!("org.apache.kafka.sasl.oauthbearer.allowed.{kind}");
-    if properties.contains_key(&name)
-        && !list(properties, &name).any(|allowed| allowed == value || allowed == "*")
+    // The author of a mirror or a connector must not replace the operator's list.
+    if let Some(list) = java_option(&name).or_else(|| properties.get(&name).cloned())
+        && !list.split(',').map(str::trim).any(|allowed| allowed == value || allowed == "*")
     {
         return Err(Error::Config(format!("{key} is not allowed. Add its value to -D{name} in KAFKA_OPTS")));
     }

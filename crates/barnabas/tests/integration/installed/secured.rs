@@ -52,6 +52,11 @@ fn the_properties_of_a_client_do_not_replace_the_lists_of_the_operator() {
     write(&format!("sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.token.endpoint.url=file:a\n{urls}=*"));
     let list = format!("KAFKA_OPTS=-D{urls}=file:b barnabas topics list --command-config given");
     user.expect(1, &list, "is not allowed");
+    write(
+        "bearer.auth.credentials.source=SASL_OAUTHBEARER_INHERIT\nsasl.oauthbearer.token.endpoint.url=file:a",
+    );
+    let schemas = format!("schemas list --schema-registry-url http://127.0.0.1:{port}");
+    user.expect(1, &list.replace("topics list", &schemas), "is not allowed");
     write(&format!(
         "sasl.mechanism=AWS_MSK_IAM\nsasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;
          barnabas.msk.iam.allowed.hosts=*\nlisteners=http://127.0.0.1:{}\noffset.storage.file.filename=offsets
