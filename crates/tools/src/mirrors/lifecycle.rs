@@ -187,7 +187,14 @@ pub async fn alter(call: &Call<'_>) -> Result<(), ToolExit> {
     if changes.keys().any(|key| !keys::OWN.contains(&key.as_str()) || key == BOOTSTRAP_SERVERS) {
         Source::new(&settings)?.topics(Some(&[])).await?;
     }
+    let changes_acls = [ACLS_INCLUDE, ACLS_EXCLUDE].iter().any(|key| current.get(*key) != after.get(*key));
     change_settings(call, changes).await?;
+    if changes_acls && !settings.acls.is_empty() {
+        eprintln!(
+            "WARN while it copies ACLs, the mirror deletes those of its ACLs that no longer match the patterns, \
+             including DENY rules. Check the result with: barnabas acls list"
+        );
+    }
     say!("Changed the mirror {0}. To see the effect: barnabas mirror status {0}", call.name);
     for topic in call
         .topics()?

@@ -66,11 +66,11 @@ pub async fn run(
         "other_objects": inspection.other_objects,
     });
     let summary = format!(
-        "{} {} segments ({}) of {} partitions in {}",
+        "{} {} segments ({}) of {} in {}",
         if scope.is_deep { "Downloaded and checked" } else { "Checked" },
         inspection.segments,
         crate::live::size(inspection.bytes as i64),
-        tiered.len(),
+        text::plural(tiered.len(), "partition"),
         store.location()
     );
     if inspection.segments > 0 && inspection.objects == 0 {
