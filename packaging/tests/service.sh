@@ -100,7 +100,7 @@ inside rpm --erase barnabas >remove.log 2>&1
 forget_node
 
 echo "    tarball, with the commands of the manual"
-tar -xf "$PACKAGES"/*-linux-x86_64.tar.gz -C root
+tar -xf "$PACKAGES"/*-linux-*.tar.gz -C root
 {
     echo "sudo cd /barnabas-$VERSION"
     sed -n '/^sudo cp /,/^```/p' "root/barnabas-$VERSION/share/doc/barnabas/getting-started/install.md"

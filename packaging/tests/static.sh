@@ -3,7 +3,7 @@
 source "$(dirname "$0")/checks.sh"
 
 mkdir -p root/etc
-tar -xf "$PACKAGES"/*-linux-x86_64.tar.gz -C root --strip-components 1 "barnabas-$VERSION/bin"
+tar -xf "$PACKAGES"/*-linux-*.tar.gz -C root --strip-components 1 "barnabas-$VERSION/bin"
 echo "127.0.0.1 localhost" >root/etc/hosts
 echo "nameserver 127.0.0.1" >root/etc/resolv.conf
 dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --pid-file= --local=/test/ --host-record=broker.test,127.0.0.1

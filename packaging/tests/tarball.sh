@@ -3,7 +3,7 @@ source "$(dirname "$0")/checks.sh"
 
 (cd "$PACKAGES" && sha256sum --quiet --check SHA256SUMS)
 mkdir "my programs"
-tar -xf "$PACKAGES"/*-linux-x86_64.tar.gz -C "my programs"
+tar -xf "$PACKAGES"/*-linux-*.tar.gz -C "my programs"
 tree="$PWD/my programs/barnabas-$VERSION"
 install -d -o 1000 home
 user=(setpriv --reuid 1000 --regid 1000 --clear-groups env -i HOME="$PWD/home" PATH="$tree/bin")

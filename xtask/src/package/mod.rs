@@ -9,6 +9,7 @@ mod system_packages;
 mod tarball;
 mod verify;
 
+use std::env::consts::ARCH;
 use std::fs;
 use std::path::PathBuf;
 
@@ -20,6 +21,8 @@ use crate::support::shell::{cargo, root};
 use crate::support::{install, subject};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// This machine's architecture, as Debian and container images name it.
+const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
 
 #[derive(Args)]
 #[command(after_help = "Examples:
@@ -71,7 +74,7 @@ const STEPS: [(&str, Step); 5] = [
 
 impl Package {
     pub fn run(self) -> Result<()> {
-        ensure!(cfg!(target_arch = "x86_64"), "the packages are for x86-64: make them on such a machine");
+        ensure!(matches!(ARCH, "x86_64" | "aarch64"), "the packages are made on x86-64 or arm64");
         let tests = match self.test.as_deref() {
             Some([]) => verify::Test::value_variants(),
             chosen => chosen.unwrap_or_default(),

@@ -1,12 +1,13 @@
 //! The `.deb` and the `.rpm`. Both install the files of the tarball under `/usr`, and run the same scripts.
 
+use std::env::consts::ARCH;
 use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
 use anyhow::Result;
 
-use super::{Build, VERSION, files};
+use super::{ARCHITECTURE, Build, VERSION, files};
 use crate::support::install::quietly;
 
 pub fn make_deb(build: &Build) -> Result<()> {
@@ -45,7 +46,7 @@ pub fn make_rpm(build: &Build) -> Result<()> {
         format!("_topdir {}/rpmbuild", build.work.display()),
         format!("_dbpath {}/rpmdb", build.work.display()),
         format!("_rpmdir {}", build.output.display()),
-        format!("_rpmfilename barnabas-{VERSION}-1.x86_64.rpm"),
+        format!("_rpmfilename barnabas-{VERSION}-1.{ARCH}.rpm"),
         format!("_binary_payload w{}.gzdio", build.gzip_level),
         "_buildhost localhost".to_owned(),
     ] {
@@ -69,6 +70,7 @@ fn fill_template(name: &str) -> Result<String> {
     // In both formats, a tilde marks a version that comes before the release.
     Ok(read(name)?
         .replace("@VERSION@", &VERSION.replace('-', "~"))
+        .replace("@ARCHITECTURE@", ARCHITECTURE)
         .replace("@AFTER_INSTALL@", &read("service/after-install.sh")?)
         .replace("@BEFORE_REMOVAL@", &read("service/before-removal.sh")?))
 }

@@ -1,5 +1,6 @@
 //! The tarball. It has `bin/` and `config/` as Kafka's has, and its `bin/`, `lib/` and `share/` fit into `/usr/local`.
 
+use std::env::consts::ARCH;
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
@@ -34,7 +35,7 @@ pub fn make(build: &Build) -> Result<()> {
     export::copy(&tree, &COPIES)?;
     write_completions(&tree)?;
     man_pages::write(&tree.join("bin"), &tree.join("share/man/man1"))?;
-    let archive = build.output.join(format!("barnabas-{VERSION}-linux-x86_64.tar.gz"));
+    let archive = build.output.join(format!("barnabas-{VERSION}-linux-{ARCH}.tar.gz"));
     let compression = format!("--use-compress-program={} -{}", build.gzip(), build.gzip_level);
     let folder = tree.strip_prefix(&build.work)?;
     quietly(files::tar(&archive, &build.work, 0).args(["--create", &compression]).arg(folder))?;

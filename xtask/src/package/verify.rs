@@ -1,7 +1,9 @@
 //! Runs the scripts of `packaging/tests`, which install and use the packages as a user does. Each script has its own
-//! network, mounts and processes, so it can use the default ports and leaves nothing running.
+//! network, mounts and processes, so it can use the default ports and leaves nothing running. What NAME.sh needs from
+//! the network, NAME-prepare.sh puts into the folder `$CACHE`.
 
 use std::fs;
+use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -9,11 +11,13 @@ use anyhow::{Context, Result, ensure};
 use clap::ValueEnum;
 
 use super::{Build, VERSION, files};
-use crate::support::install;
 use crate::support::process::Process;
 use crate::support::shell::{cargo, root};
+use crate::support::{install, release};
 
-const TIME_LIMIT: Duration = Duration::from_secs(900);
+const TIME_LIMIT: Duration = Duration::from_secs(3600);
+/// Release 0.3.0, from which the chart is upgraded.
+const OLD_RELEASE: &str = "5e389cb";
 
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Test {
@@ -21,10 +25,20 @@ pub enum Test {
     Tarball,
     /// Install, upgrade and remove the .deb, the .rpm and the tarball's service under systemd
     Service,
-    /// Start the image as `docker run`, compose files and Testcontainers do
+    /// Start the image without a container engine
     Image,
-    /// Render the chart, and run containers with its configuration
+    /// Render the chart
     Chart,
+    /// Run Compose files with a private Docker daemon
+    Docker,
+    /// Start the image from Testcontainers for Java, Python, Node and Go
+    Testcontainers,
+    /// Install and upgrade the chart in a private Kubernetes
+    Kubernetes,
+    /// Build the Dockerfile on a base image that is made here, and start compose.yaml
+    Dockerfile,
+    /// Build a binary for arm64, and run the quick start under QEMU
+    Arm64,
     /// Resolve host names in a root that has only the binary; needs the static binary
     Static,
     /// Build and install the last commit with `cargo install --git`
@@ -39,8 +53,34 @@ impl Test {
             Test::Service => &[("systemd-nspawn", "systemd-container")],
             Test::Image | Test::Chart => &[("umoci", "umoci"), ("skopeo", "skopeo"), ("jq", "jq")],
             Test::Static => &[("dnsmasq", "dnsmasq-base")],
+            Test::Docker | Test::Testcontainers | Test::Kubernetes => {
+                &[("kcat", "kcat"), ("jq", "jq"), ("curl", "curl"), ("openssl", "openssl")]
+            }
+            Test::Dockerfile => &[("debootstrap", "debootstrap"), ("kcat", "kcat"), ("curl", "curl")],
+            Test::Arm64 => &[
+                ("aarch64-linux-gnu-g++", "g++-aarch64-linux-gnu"),
+                ("qemu-aarch64", "qemu-user"),
+                ("kcat", "kcat"),
+                ("curl", "curl"),
+            ],
             Test::Cargo => &[],
         }
+    }
+
+    /// The command that runs the script in new namespaces.
+    fn runner(self) -> Result<Command> {
+        if !matches!(self, Test::Docker | Test::Testcontainers | Test::Kubernetes | Test::Dockerfile) {
+            let mut command = Command::new("unshare");
+            command.args(["--net", "--pid", "--mount-proc", "--kill-child", "bash"]);
+            return Ok(command);
+        }
+        let mut command = Command::new("bash");
+        command.arg(files::source("tests/engine/run.sh")).env("ENGINES", install::container_engines()?);
+        if matches!(self, Test::Kubernetes) {
+            command.env("OLD_BINARY", release::build(OLD_RELEASE)?);
+            command.env("OLD_CHART", release::source(OLD_RELEASE).join("packaging/helm/barnabas"));
+        }
+        Ok(command)
     }
 }
 
@@ -59,18 +99,30 @@ pub fn run(build: &Build, tests: &[Test]) -> Result<()> {
             let target = format!("--target-dir={}", build.work.join("cargo-target").display());
             cargo(&["install", "--locked", "--git", &url, &folder, &target, "barnabas"])?;
         }
-        run_script(build, name.get_name())?;
+        run_script(build, name.get_name(), test.runner()?)?;
     }
     Ok(())
 }
 
-fn run_script(build: &Build, name: &str) -> Result<()> {
+/// Runs the test's preparation, if it has one. Returns the folder that both scripts share.
+fn prepare(name: &str) -> Result<PathBuf> {
+    let cache = install::cache()?.join("packaging").join(name);
+    let script = files::source(&format!("tests/{name}-prepare.sh"));
+    if script.exists() {
+        println!("==> preparing: {name}");
+        fs::create_dir_all(&cache)?;
+        let status = install::package_manager("bash").arg(&script).env("CACHE", &cache).status()?;
+        ensure!(status.success(), "{} failed", script.display());
+    }
+    Ok(cache)
+}
+
+fn run_script(build: &Build, name: &str, mut command: Command) -> Result<()> {
+    command.env("CACHE", prepare(name)?);
     println!("==> testing: {name}");
     let start = Instant::now();
     let folder = std::env::temp_dir().join(format!("barnabas-package-{}", std::process::id()));
     fs::create_dir(&folder)?;
-    let mut command = Command::new("unshare");
-    command.args(["--net", "--pid", "--mount-proc", "--kill-child", "bash"]);
     command.arg(files::source(&format!("tests/{name}.sh"))).current_dir(&folder).stdin(Stdio::null());
     command.env("PACKAGES", &build.output).env("VERSION", VERSION).env("HELM", install::helm()?);
     let status = Process::spawn(name, &mut command)?.wait(TIME_LIMIT)?;

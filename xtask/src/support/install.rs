@@ -272,6 +272,14 @@ pub fn helm() -> Result<PathBuf> {
     Ok(program)
 }
 
+/// Returns the folder with the programs of Docker and Kubernetes.
+pub fn container_engines() -> Result<PathBuf> {
+    let script = root().join("packaging/tests/engine/install.sh");
+    let folder = cache()?.join("packaging/engines");
+    once(&folder, &script, || quietly(package_manager("bash").args([&script, &folder])).map(drop))?;
+    Ok(folder)
+}
+
 /// Returns the path of mdBook. It comes from conda-forge if possible, because Cargo needs minutes to build it.
 pub fn mdbook() -> Result<PathBuf> {
     const VERSION: &str = "0.5.2";

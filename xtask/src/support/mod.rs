@@ -10,6 +10,7 @@ pub mod probe;
 pub mod process;
 pub mod program;
 pub mod quorum_nodes;
+pub mod release;
 pub mod s3;
 pub mod shell;
 pub mod subject;

@@ -21,10 +21,10 @@ use clap::Args;
 
 use self::kafka_clients::KafkaClients;
 use crate::support::connector_programs;
-use crate::support::install::quietly;
 use crate::support::process::Process;
 use crate::support::quorum_nodes::{Node, Nodes, Voters, call, tool};
-use crate::support::shell::{cargo, root};
+use crate::support::release;
+use crate::support::shell::root;
 use crate::support::subject::{self, KafkaRelease, Kind, binary};
 
 /// The commits of the releases.
@@ -106,7 +106,7 @@ impl Upgrade {
         subject::build(Kind::Barnabas)?;
         let old = match self.from_kafka {
             Some(release) => Program::Kafka(release),
-            None => Program::Barnabas(self.old.clone().map_or_else(|| build_release(&self.from), Ok)?),
+            None => Program::Barnabas(self.old.clone().map_or_else(|| release::build(&self.from), Ok)?),
         };
         let folder = root().join("target/upgrade");
         let mut nodes = self.start_cluster(&old, &folder)?;
@@ -163,25 +163,6 @@ impl Upgrade {
         nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
         Ok(nodes)
     }
-}
-
-fn build_release(commit: &str) -> Result<PathBuf> {
-    let folder = root().join("target").join(format!("release-{commit}"));
-    fs::create_dir_all(&folder)?;
-    let archive = folder.join("source.tar");
-    quietly(Command::new("git").args(["archive", commit, "--output"]).arg(&archive).current_dir(root()))?;
-    quietly(Command::new("tar").arg("xf").arg(&archive).current_dir(&folder))?;
-    let (manifest, target) = (folder.join("Cargo.toml"), folder.join("target"));
-    cargo(&[
-        "build",
-        "--package=barnabas",
-        "--quiet",
-        "--manifest-path",
-        &manifest.to_string_lossy(),
-        "--target-dir",
-        &target.to_string_lossy(),
-    ])?;
-    Ok(target.join("debug/barnabas"))
 }
 
 /// Writes transactions to the topic `committed`, always with the same transactional id. Returns the number of records.

@@ -1,0 +1,36 @@
+//! Builds a released commit, for the tests of upgrades.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::Result;
+
+use super::install::quietly;
+use super::shell::{cargo, root};
+
+/// The folder into which `build` unpacks the commit.
+pub fn source(commit: &str) -> PathBuf {
+    root().join("target").join(format!("release-{commit}"))
+}
+
+/// Returns the path of the commit's debug binary.
+pub fn build(commit: &str) -> Result<PathBuf> {
+    let folder = source(commit);
+    fs::create_dir_all(&folder)?;
+    let archive = folder.join("source.tar");
+    quietly(Command::new("git").args(["archive", commit, "--output"]).arg(&archive).current_dir(root()))?;
+    quietly(Command::new("tar").arg("xf").arg(&archive).current_dir(&folder))?;
+    let manifest = folder.join("Cargo.toml");
+    let target = folder.join("target");
+    cargo(&[
+        "build",
+        "--package=barnabas",
+        "--quiet",
+        "--manifest-path",
+        &manifest.to_string_lossy(),
+        "--target-dir",
+        &target.to_string_lossy(),
+    ])?;
+    Ok(target.join("debug/barnabas"))
+}
