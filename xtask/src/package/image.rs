@@ -9,11 +9,10 @@ use std::process::Command;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use super::{Build, VERSION, files};
+use super::{ARCHITECTURE, Build, VERSION, files};
 use crate::support::install::quietly;
 
 const USER: u32 = 1000;
-const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
 const VOLUMES: [&str; 3] = ["etc/kafka/secrets", "mnt/shared/config", "var/lib/kafka/data"];
 /// The programs that `image-root.sh` copies, with their Debian packages.
 pub const PROGRAMS: [(&str, &str); 3] =

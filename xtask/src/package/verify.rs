@@ -16,7 +16,7 @@ use crate::support::shell::{cargo, root};
 use crate::support::{install, release};
 
 const TIME_LIMIT: Duration = Duration::from_secs(3600);
-/// Release 0.3.0, from which the chart is upgraded.
+/// Release 0.3.0, from which the image and the chart are upgraded.
 const OLD_RELEASE: &str = "5e389cb";
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -51,11 +51,18 @@ impl Test {
         match self {
             Test::Tarball => &[("mandoc", "mandoc")],
             Test::Service => &[("systemd-nspawn", "systemd-container")],
-            Test::Image | Test::Chart => &[("umoci", "umoci"), ("skopeo", "skopeo"), ("jq", "jq")],
+            Test::Image => &[("umoci", "umoci"), ("skopeo", "skopeo"), ("jq", "jq")],
             Test::Static => &[("dnsmasq", "dnsmasq-base")],
-            Test::Docker | Test::Testcontainers | Test::Kubernetes => {
-                &[("kcat", "kcat"), ("jq", "jq"), ("curl", "curl"), ("openssl", "openssl")]
-            }
+            Test::Docker => &[("kcat", "kcat"), ("openssl", "openssl"), ("keytool", "default-jdk-headless")],
+            Test::Testcontainers => &[
+                ("kcat", "kcat"),
+                ("javac", "default-jdk-headless"),
+                ("mvn", "maven"),
+                ("go", "golang-go"),
+                ("npm", "npm"),
+                ("pip", "python3-pip"),
+            ],
+            Test::Kubernetes => &[("kcat", "kcat"), ("jq", "jq"), ("curl", "curl"), ("openssl", "openssl")],
             Test::Dockerfile => &[("debootstrap", "debootstrap"), ("kcat", "kcat"), ("curl", "curl")],
             Test::Arm64 => &[
                 ("aarch64-linux-gnu-g++", "g++-aarch64-linux-gnu"),
@@ -63,7 +70,7 @@ impl Test {
                 ("kcat", "kcat"),
                 ("curl", "curl"),
             ],
-            Test::Cargo => &[],
+            Test::Chart | Test::Cargo => &[],
         }
     }
 
@@ -76,7 +83,7 @@ impl Test {
         }
         let mut command = Command::new("bash");
         command.arg(files::source("tests/engine/run.sh")).env("ENGINES", install::container_engines()?);
-        if matches!(self, Test::Kubernetes) {
+        if matches!(self, Test::Docker | Test::Kubernetes) {
             command.env("OLD_BINARY", release::build(OLD_RELEASE)?);
             command.env("OLD_CHART", release::source(OLD_RELEASE).join("packaging/helm/barnabas"));
         }
