@@ -76,8 +76,8 @@ pub fn run(written: Option<&Path>, services: crate::services::StartServices<'_>)
 fn check_formatted(container: &Container, config: &StaticConfig, is_scripted: bool) -> Result<()> {
     if !container.scram_users.is_empty() {
         warn(
-            "SCRAM users are created only with a new volume. To add one or to change a password now, log in with PLAIN \
-             or as an existing user, and run `barnabas users add`",
+            "SCRAM users are created only with a new volume, and their first passwords stay valid. To add a user or to \
+             change a password, log in with PLAIN or as an existing user, and run `barnabas users add`",
         );
     }
     let Some((variable, id)) = &container.cluster_id else { return Ok(()) };

@@ -105,6 +105,7 @@ impl Container {
             container.warn_of_scram_users_in_zookeeper(&config);
             container.secure_added_controller(&config)?;
             container.require_super_user(&config)?;
+            container.warn_of_unused_volumes(&config);
             container.check_stored_data(&config)?;
         }
         Ok(container)
@@ -166,7 +167,9 @@ impl Container {
         let Some(file) = read_file(path)? else { return Ok(()) };
         self.given.read_warnings.extend(file.read_warnings);
         for (key, entry) in file.values {
-            if self.given.existing(&key).is_none() {
+            if self.is_example_directory(&key, &entry.0) {
+                self.given.warn_of_unused([format!("{key} ({})", entry.1)], "no volume is mounted there");
+            } else if self.given.existing(&key).is_none() {
                 self.given.values.insert(key, entry);
             }
         }

@@ -38,6 +38,10 @@ impl ConfigurationValues {
             let Some(key) = environment_key(&name) else { continue };
             if is_setting(&key) {
                 self.values.insert(key, (value, ValueSource::Environment(name)));
+            } else if ["connect.enable", "connect.group.id", "connect.listeners"].contains(&key.as_str()) {
+                // Many other programs have variables that begin with KAFKA_CONNECT_.
+                self.read_warnings
+                    .push(format!("{name}: no effect. Set {key} in the node's properties file"));
             } else if let Some(meant) = similar_setting(&name, &key) {
                 let place = ValueSource::Environment(name);
                 let text = format!("{place}: unknown configuration {key} (did you mean {meant}?)");

@@ -57,6 +57,11 @@ fn key_of(name: &str) -> Option<String> {
     )
 }
 
+fn is_about_security(key: &str, value: &str) -> bool {
+    let secures_listener = key.contains("listener") && (value.contains("SASL_") || value.contains("SSL"));
+    secures_listener || SECURITY_WORDS.iter().any(|word| key.contains(word))
+}
+
 impl Container {
     pub(super) fn add_bitnami_settings(&mut self) -> Result<(), Invalid> {
         self.read_file_variables()?;
@@ -85,8 +90,11 @@ impl Container {
         }
         // In reverse order, `node.id` comes before `broker.id`, and `log.dirs` before `log.dir`.
         for (name, value) in self.variables.clone().iter().rev() {
-            if let Some(key) = key_of(name) {
+            let Some(key) = key_of(name) else { continue };
+            if self.is_bitnami || self.given.existing(&key).is_some() {
                 self.add_bitnami_setting(name, &key, text::trim(value))?;
+            } else {
+                self.skip_leftover(name, &key, text::trim(value))?;
             }
         }
         self.initial_controllers = self.variable(INITIAL_CONTROLLERS).map(str::to_owned);
@@ -98,6 +106,22 @@ impl Container {
             self.add_bitnami_setting(SKIP_FORMAT, FORMAT_ON_START, "false")?;
         }
         Ok(())
+    }
+
+    /// Apache Kafka's image ignores Bitnami's variables. Applying a forgotten one, such as a retention, could lose data.
+    fn skip_leftover(&mut self, name: &str, key: &str, value: &str) -> Result<(), Invalid> {
+        let reason = "the roles are set as for Apache Kafka's image, which reads no KAFKA_CFG_* variable. Remove it, or \
+                      the CFG_ in its name";
+        if !value.is_empty() && is_about_security(key, value) {
+            return Err(invalid_variable(name, reason));
+        }
+        self.given.warn_of_unused([name.to_owned()], reason);
+        Ok(())
+    }
+
+    /// Whether there is a file to which Bitnami's image adds nothing. It does complete one in its own directory.
+    pub(super) fn has_final_file(&self) -> bool {
+        self.mounted_config().join("server.properties").exists()
     }
 
     /// A missing file is an error, because the node would otherwise take a well-known default password.
@@ -136,9 +160,7 @@ impl Container {
         };
         if other.trim() != value {
             let reason = format!("{place} gives {key} another value");
-            let secures_listener =
-                key.contains("listener") && (value.contains("SASL_") || value.contains("SSL"));
-            if secures_listener || SECURITY_WORDS.iter().any(|word| key.contains(word)) {
+            if is_about_security(key, value) {
                 return Err(invalid_variable(name, format!("{reason}. Remove one of the two")));
             }
             self.given.warn_of_unused([name.to_owned()], &reason);

@@ -13,13 +13,15 @@ const PASSWORDS: &str = "KAFKA_CLIENT_PASSWORDS";
 const OLD_USERS: &str = "KAFKA_BROKER_USER";
 const OLD_PASSWORDS: &str = "KAFKA_BROKER_PASSWORD";
 const CLIENT_LISTENER: &str = "KAFKA_CLIENT_LISTENER_NAME";
+const OLD_CLIENT_LISTENER: &str = "KAFKA_CLIENT_LISTENER";
 const CLIENT_MECHANISM: &str = "KAFKA_CLIENT_SASL_MECHANISM";
-pub(super) const VARIABLES: [&str; 10] = [
+pub(super) const VARIABLES: [&str; 11] = [
     USERS,
     PASSWORDS,
     OLD_USERS,
     OLD_PASSWORDS,
     CLIENT_LISTENER,
+    OLD_CLIENT_LISTENER,
     CLIENT_MECHANISM,
     BROKER.user,
     BROKER.password,
@@ -125,6 +127,10 @@ impl Container {
         self.is_bitnami
             && !has_jaas_file
             && !self.apache_keys.iter().any(|key| key.ends_with(JAAS) || key.ends_with(MECHANISMS))
+            && !self
+                .variables
+                .keys()
+                .any(|name| name.starts_with("KAFKA_") && name.ends_with("_SASL_JAAS_CONFIG"))
             && ["kafka_jaas.conf", "server.properties"].iter().all(|name| self.bitnami_file(name).is_none())
     }
 
@@ -221,15 +227,19 @@ impl Container {
 
     fn warn_of_default_password(&mut self, user: &User) {
         let Some(variable) = user.unset_variable else { return };
-        let warning =
-            format!("anyone can log in as '{}' with Bitnami's default password. Set {variable}", user.name);
+        let warning = format!(
+            "anyone can log in as '{}' with Bitnami's default password. Set {variable}. SCRAM keeps the password of the \
+             first start, so also change it with `barnabas users add`, or empty the volume",
+            user.name
+        );
         if !self.given.read_warnings.contains(&warning) {
             self.given.read_warnings.push(warning);
         }
     }
 
     fn add_client_login(&mut self, config: &StaticConfig, user: &User) {
-        let listener = self.variable(CLIENT_LISTENER).unwrap_or("CLIENT").to_ascii_uppercase();
+        let named = self.variable(CLIENT_LISTENER).or(self.variable(OLD_CLIENT_LISTENER));
+        let listener = named.unwrap_or("CLIENT").to_ascii_uppercase();
         let Some(protocol) = config.listener_security.get(&listener).filter(|it| it.has_sasl()) else {
             return;
         };

@@ -36,9 +36,9 @@ impl Container {
             || self.variable("KAFKA_SSL_KEYSTORE_FILENAME").is_some();
         let has_certificates =
             ["jks", "pem"].iter().any(|kind| self.certificate(&format!("keystore.{kind}")).is_ok());
-        // With a mounted file, Bitnami's image adds nothing.
-        let has_file = self.bitnami_file("server.properties").is_some();
-        if has_file || (!has_certificates && (has_apache_store || !self.is_bitnami)) {
+        let has_own_store =
+            has_apache_store || !self.is_bitnami || self.bitnami_file("server.properties").is_some();
+        if self.has_final_file() || (!has_certificates && has_own_store) {
             let unused = names.into_iter().filter(|name| !name.ends_with("_CLIENT_AUTH"));
             self.given.warn_of_unused(unused, "the ssl.* settings name the certificates");
             return Ok(());

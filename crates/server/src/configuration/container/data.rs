@@ -39,15 +39,9 @@ impl Container {
         if !self.apache_keys.contains(LOG_DIRS) && !self.apache_keys.contains("log.dir") {
             let defaults = [self.apache_directory(), self.root.join(VOLUME)];
             let stored = defaults.into_iter().find(|path| is_formatted(&OsFileSystem, path))?;
-            let wanted = self.given.existing(LOG_DIRS).map(|(path, _)| PathBuf::from(path));
-            if let Some(wanted) = wanted.or(self.mounted_directory()).filter(|wanted| *wanted != stored) {
-                self.given.read_warnings.push(format!(
-                    "the data is in {0} from an earlier start, so {1} is not used. Mount a volume at {0} to keep it",
-                    stored.display(),
-                    wanted.display()
-                ));
+            if !self.names_directory(&stored) {
+                self.keep_directory(&stored);
             }
-            self.given.replace(LOG_DIRS, stored.display().to_string());
         }
         let first = PathBuf::from(self.given.existing(LOG_DIRS)?.0.split(',').next()?.trim());
         if !self.apache_keys.contains(METADATA_DIR)
@@ -67,6 +61,34 @@ impl Container {
         // A broker beside a single controller also stores one voter.
         let id = storage::MetaProperties::read(&OsFileSystem, &first).ok()??.node_id.0;
         (voters == BTreeSet::from([id])).then_some(id)
+    }
+
+    /// Whether the settings themselves lead to the data in this directory.
+    fn names_directory(&self, directory: &Path) -> bool {
+        let logs: Vec<PathBuf> = match self.given.existing(LOG_DIRS) {
+            Some((list, _)) => list.split(',').map(|path| self.in_root(path)).collect(),
+            None => Vec::from_iter(self.mounted_directory()),
+        };
+        let is_for_metadata =
+            self.given.filled(METADATA_DIR).is_some_and(|path| self.in_root(path) == directory);
+        // Without another formatted directory, the partitions are beside the metadata.
+        logs.iter().any(|path| path == directory || is_for_metadata && is_formatted(&OsFileSystem, path))
+    }
+
+    fn in_root(&self, path: &str) -> PathBuf {
+        self.root.join(path.trim().trim_start_matches('/'))
+    }
+
+    fn keep_directory(&mut self, stored: &Path) {
+        let wanted = self.given.existing(LOG_DIRS).map(|(path, _)| PathBuf::from(path));
+        if let Some(wanted) = wanted.or(self.mounted_directory()) {
+            self.given.read_warnings.push(format!(
+                "the data is in {0} from an earlier start, so {1} is not used. Mount a volume at {0} to keep it",
+                stored.display(),
+                wanted.display()
+            ));
+        }
+        self.given.replace(LOG_DIRS, stored.display().to_string());
     }
 
     /// Makes the node the only member of its cluster, with the stored id.
@@ -105,13 +127,38 @@ impl Container {
         if self.is_mounted(OF_BITNAMI) && !self.is_for_apache() {
             return Some(self.root.join(OF_BITNAMI));
         }
-        if self.replacement.is_none() || !self.is_mounted(OF_WURSTMEISTER) {
-            return None;
-        }
         // That image names the directory after the host name, which changes with each new container by default.
-        let named = |name: &str| self.root.join(OF_WURSTMEISTER).join(format!("kafka-logs-{name}"));
-        let of_host = self.variable("HOSTNAME").map(named).filter(|path| path.exists());
-        Some(of_host.unwrap_or_else(|| named(&self.node_id().unwrap_or(1).to_string())))
+        let named = |name: &str| format!("{OF_WURSTMEISTER}/kafka-logs-{name}");
+        let of_host = self.variable("HOSTNAME").map(named).filter(|path| self.root.join(path).exists());
+        let path = of_host.unwrap_or_else(|| named(&self.node_id().unwrap_or(1).to_string()));
+        let directory = self.root.join(&path);
+        // The data stays in use when the file is rewritten for KRaft.
+        let is_used = self.replacement.is_some() || directory.join(METADATA_LOG).exists();
+        (is_used && self.is_mounted(&path)).then_some(directory)
+    }
+
+    /// Bitnami's and wurstmeister's images replace the `log.dirs` of Kafka's example file with their volume.
+    pub(super) fn is_example_directory(&self, key: &str, value: &str) -> bool {
+        key == LOG_DIRS
+            && value.starts_with("/tmp/")
+            && !self.is_mounted(value)
+            && !self.in_root(value).exists()
+    }
+
+    pub(super) fn warn_of_unused_volumes(&mut self, config: &StaticConfig) {
+        if config
+            .log_dirs
+            .iter()
+            .any(|path| self.is_mounted(path) && self.in_root(path) != self.root.join(VOLUME))
+        {
+            return;
+        }
+        for volume in [OF_BITNAMI, OF_WURSTMEISTER] {
+            if self.is_mounted(volume) {
+                let reason = format!("the data is in {}", config.log_dirs.join(", "));
+                self.given.warn_of_unused([format!("the volume at /{volume}")], &reason);
+            }
+        }
     }
 
     pub(super) fn add_log_directory(&mut self) {

@@ -68,6 +68,7 @@ fn variables_override_the_file_and_defaults_fill_the_gaps() {
     check(&[], &format!("{APACHE}|ADVERTISED_LISTENERS="), ADVERTISED, "unset");
     let advertised = format!("{APACHE}|ADVERTISED_LISTENERS=PLAINTEXT://a:1,SSL://[::1]:2,");
     check(&[], &advertised, LISTENERS, "PLAINTEXT://:1,SSL://:2");
+    warns(&[], "CONNECT_ENABLE=true", "Set connect.enable in");
     warns(&[], "HEAP_OPTS=-Xmx1g|OPTS=-Djava.security.auth.login.config=/f", "KAFKA_HEAP_OPTS: no effect");
 }
 
@@ -82,6 +83,23 @@ fn the_data_goes_where_a_volume_is() {
     check(&[], &format!("{BITNAMI}PLAINTEXT"), "log.dirs", VOLUME);
     check(&[BITNAMI_VOLUME], &format!("{BITNAMI}PLAINTEXT"), "log.dirs", "bitnami/kafka/data");
     check(&[(BITNAMI_VOLUME.0, "1 2 0:3 / /kafka rw - ext4")], SINGLE, "log.dirs", "kafka/kafka-logs-1");
+    let of_kraft =
+        [(BITNAMI_VOLUME.0, "1 2 0:3 / /kafka rw - ext4"), ("kafka/kafka-logs-2/__cluster_metadata-0/a", "")];
+    check(&of_kraft, APACHE, "log.dirs", "kafka/kafka-logs-2");
+    warns(&[BITNAMI_VOLUME], APACHE, "the volume at /bitnami/kafka/data: no effect");
+    let example =
+        [BITNAMI_VOLUME, ("opt/bitnami/kafka/config/server.properties", "log.dirs=/tmp/kafka-logs")];
+    check(&example, &format!("{BITNAMI}PLAINTEXT"), "log.dirs", "bitnami/kafka/data");
+    for directories in
+        ["CFG_LOG_DIRS=/var/lib/kafka/data,/d2", "CFG_LOG_DIRS=/d2|CFG_METADATA_LOG_DIR=/var/lib/kafka/data"]
+    {
+        check(
+            &[on_volume, ("d2/meta.properties", "")],
+            &format!("{BITNAMI}PLAINTEXT|{directories}"),
+            "log.dirs",
+            "/d2",
+        );
+    }
 }
 
 #[test]
@@ -110,6 +128,8 @@ fn leftovers_of_bitnami_bring_none_of_its_defaults() {
     check(&[], &variables, "ssl.client.auth", "unset");
     check(&[], &variables, "offsets.topic.replication.factor", "unset");
     warns(&[], &variables, "KAFKA_CFG_BROKER_ID: no effect");
+    check(&[], &format!("{APACHE}|CFG_LOG_RETENTION_MS=1"), "log.retention.ms", "unset");
+    refuses(&[], &format!("{APACHE}|CFG_SSL_CLIENT_AUTH=required"), "the CFG_ in its name");
     check(&[], "CFG_NUM_PARTITIONS=2", ADVERTISED, "localhost:9092");
 }
 
@@ -132,6 +152,8 @@ fn users_of_bitnami_become_jaas_lines() {
     let file = [("bitnami/kafka/config/kafka_jaas.conf", "KafkaServer { M required user_x=y; };")];
     check(&file, &sasl, PLAIN, r#""user_x"="y";"#);
     assert!(configure(&file, &sasl).unwrap().scram_users.is_empty());
+    let line = format!("{sasl}|CFG_LISTENER_NAME_CLIENT_PLAIN_SASL_JAAS_CONFIG=M required user_x=y;");
+    assert!(configure(&[], &line).unwrap().scram_users.is_empty());
 }
 
 #[test]
@@ -142,6 +164,8 @@ fn certificates_of_bitnami_are_found_or_demanded() {
         ("bitnami/kafka/config/certs/kafka.truststore.jks", ""),
     ];
     check(&stores, &tls, "ssl.client.auth", "required");
+    let appended = [stores[0], stores[1], ("opt/bitnami/kafka/config/server.properties", "num.partitions=3")];
+    check(&appended, &tls, "ssl.client.auth", "required");
     check(&stores, &tls, "ssl.truststore.password", "canary");
     check(
         &stores,

@@ -16,6 +16,10 @@ fi
 scripts=(/docker-entrypoint-initdb.d/*.sh)
 marker=/bitnami/kafka/.user_scripts_initialized
 [ ${#scripts[@]} != 0 ] && [ ! -e $marker ] || exit 0
+if [[ -n $KAFKA_PROCESS_ROLES || -z ${!KAFKA_CFG_*}$ALLOW_PLAINTEXT_LISTENER${mounted[*]} ]]; then
+    echo "barnabas: warning: the scripts in /docker-entrypoint-initdb.d run only with the settings of Bitnami's image" >&2
+    exit 0
+fi
 for script in "${scripts[@]}"; do
     bash "$script" && continue
     echo "barnabas: $script failed. It runs before the node starts: correct it, or remove its mount" >&2
