@@ -131,6 +131,15 @@ async fn apply(parsed: &Parsed, lists: &Lists, scope: Scope) -> Result<(), ToolE
     if changes.iter().any(deletes_topic) && lists[&Kind::Topics].is_empty() {
         errors.push("The file lists no topic. To delete all topics, use: barnabas topics delete".to_owned());
     }
+    if changes.iter().any(deletes_topic)
+        && !target.find_service(Kind::Connectors).await?
+        && let Some(topic) = target.protection.connect_topics.first()
+    {
+        errors.push(format!(
+            "Kafka Connect has the topic {topic}, so connectors may use the topics to delete. Name a worker with \
+             --connect-url, or use: barnabas topics delete"
+        ));
+    }
     if !parsed.has("json") {
         for line in changes.iter().flat_map(report::lines) {
             say!("{line}");

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use client::Properties;
+use client::{PatternType, Properties, ResourceType};
 use serde::Serialize;
 use settings::secrets::HIDDEN;
 
@@ -119,7 +119,10 @@ fn compare(
     let mut change = Change::new(id, Action::Create, existing);
     change.secrets.extend(wanted.secrets.iter().cloned());
     change.new.clone_from(&wanted.fields);
-    let Some(existing) = existing else { return Some(change) };
+    let Some(existing) = existing else {
+        change.error = mistake_in_name(id).map(str::to_owned);
+        return Some(change);
+    };
     let removes = match id.kind() {
         Kind::Topics => scope.deletes_configs && !protection.is_internal(id),
         Kind::Quotas | Kind::Schemas => scope.deletes_configs,
@@ -161,4 +164,19 @@ fn compare(
         change.note = Some(format!("keeps {}, which the file does not list", unlisted.join(", ")));
     }
     (change.action != Action::Keep || change.note.is_some()).then_some(change)
+}
+
+/// A cluster accepts these names, although they match nothing. They stay valid in a file, because an export can have them.
+fn mistake_in_name(id: &Id) -> Option<&'static str> {
+    match id {
+        Id::Acl(acl) if acl.resource.resource_type == ResourceType::Topic => {
+            let is_wildcard = acl.resource.name == "*" && acl.resource.pattern_type == PatternType::Literal;
+            let has_star = acl.resource.name.contains('*') && !is_wildcard;
+            has_star.then_some("no topic has * in its name. Write a prefix without it")
+        }
+        Id::Quota(entity) if entity.get("user").is_some_and(|name| name.starts_with("User:")) => {
+            Some("write the name of a user without User:")
+        }
+        _ => None,
+    }
 }

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{
-    Acl, AclOperation, AclPermission, Admin, ConfigResource, Error, NodeId, Properties, ResourceType,
+    Acl, AclOperation, AclPermission, Admin, ConfigResource, Error, NodeId, PatternType, Properties,
+    ResourceType,
 };
 use metadata::configs::{authorizer, group, topic};
+use regex::Regex;
 
 use super::resource::{Id, Kind, Lists, Resource, Resources};
 use super::{acls, schemas, users};
@@ -26,6 +28,10 @@ pub struct Protection {
     principals: BTreeMap<String, &'static str>,
     /// The topics and subjects that connectors, schemas and share groups name.
     named: BTreeSet<Id>,
+    /// The `topics.regex` of connectors. `None` is a Java pattern that is not understood here, and may match any topic.
+    patterns: Vec<Option<Regex>>,
+    /// The existing topics in which Kafka Connect seems to keep its state.
+    pub connect_topics: Vec<String>,
 }
 
 impl Protection {
@@ -45,6 +51,8 @@ impl Protection {
         };
         let topics = metadata.topics.iter().filter(|topic| copies.contains_key(&topic.topic_id));
         protection.copies = topics.filter_map(|topic| Some(topic.name.as_ref()?.to_string())).collect();
+        let names = metadata.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.to_string()));
+        protection.connect_topics = names.filter(|name| is_of_connect(name)).collect();
         Ok(protection)
     }
 
@@ -95,6 +103,9 @@ impl Protection {
                 let lists = resource.fields.iter().filter(|(key, _)| key.contains("topic"));
                 let names = lists.flat_map(|(_, list)| list.split(','));
                 self.named.extend(names.map(|name| Id::Topic(name.trim().to_owned())));
+                if let Some(pattern) = resource.fields.get("topics.regex") {
+                    self.patterns.push(Regex::new(&text::pattern::anchored(pattern)).ok());
+                }
             }
         }
     }
@@ -103,8 +114,12 @@ impl Protection {
         use AclOperation::{All, Alter, ClusterAction, Write};
         for acl in acls.filter(|acl| acl.permission == AclPermission::Allow) {
             let name = &acl.resource.name;
-            let is_of_service =
-                self.is_of_service(name) || name.contains("connect") && is_named_as_state(name);
+            let is_prefix = acl.resource.pattern_type == PatternType::Prefixed;
+            // A worker inside the nodes has no user of its own.
+            let mut of_workers = self.connect_topics.iter().filter(|topic| !self.is_of_service(topic));
+            let is_of_service = self.is_of_service(name)
+                || is_of_connect(name)
+                || of_workers.any(|topic| name == "*" || is_prefix && topic.starts_with(name.as_str()));
             let reason = match (acl.resource.resource_type, acl.operation) {
                 (ResourceType::Cluster, All | ClusterAction) => "the principal has the rights of a node",
                 // Only a super user can delete ACLs without this right.
@@ -143,6 +158,7 @@ impl Protection {
         let is_compacted = resource.fields.get("cleanup.policy").is_some_and(|policy| policy == "compact");
         match id {
             _ if self.named.contains(id) => Some("a connector, schema or share group names it"),
+            Id::Topic(name) if self.is_subscribed(name) => Some("the topics.regex of a connector matches it"),
             Id::Topic(name) if is_compacted && is_named_as_state(name) => {
                 Some("Kafka Connect may keep its state there")
             }
@@ -154,6 +170,10 @@ impl Protection {
             Id::Acl(acl) => self.principals.get(&acl.principal).copied(),
             Id::Quota(_) | Id::Connector(_) => None,
         }
+    }
+
+    fn is_subscribed(&self, topic: &str) -> bool {
+        self.patterns.iter().any(|pattern| pattern.as_ref().is_none_or(|pattern| pattern.is_match(topic)))
     }
 
     fn reason_for_topic(&self, name: &str) -> Option<&'static str> {
@@ -185,6 +205,10 @@ async fn dead_letter_queues(admin: &Admin) -> Result<Vec<Id>, Error> {
 /// Workers do not tell the names of their topics, but nearly everyone follows Kafka's examples.
 fn is_named_as_state(topic: &str) -> bool {
     ["config", "offset", "status"].iter().any(|word| topic.to_ascii_lowercase().contains(word))
+}
+
+fn is_of_connect(topic: &str) -> bool {
+    topic.split(['-', '_', '.']).any(|word| word == "connect") && is_named_as_state(topic)
 }
 
 /// A node's own user is a secret. It can be narrowed down only if it needs rights, and the super users are known.

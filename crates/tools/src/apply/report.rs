@@ -13,7 +13,9 @@ use super::schemas::{REFERENCES, SCHEMA};
 fn fields(change: &Change) -> Vec<(&str, Option<&str>, Option<&str>)> {
     let mut fields = Vec::new();
     for (key, new) in change.fields() {
-        let shown = |value| if change.secrets.contains(key) { HIDDEN } else { value };
+        // The file no longer tells whether a removed value was a secret.
+        let is_secret = change.secrets.contains(key) || new.is_none() && change.id.kind() == Kind::Connectors;
+        let shown = |value| if is_secret { HIDDEN } else { value };
         fields.push((key, change.old.get(key).map(String::as_str).map(shown), new.map(shown)));
     }
     fields
@@ -91,6 +93,8 @@ pub fn summary(changes: &[Change], is_dry_run: bool, has_failed: bool) -> String
         format!("The cluster does not match the file: {done}")
     } else if changes.iter().any(Change::is_difference) {
         done
+    } else if count(Action::Rewrite) > 0 {
+        "Only the secrets that cannot be compared were written.".to_owned()
     } else {
         "Nothing to change.".to_owned()
     }

@@ -37,7 +37,7 @@ pub fn run(properties: Properties) -> Result<(), ToolExit> {
     let mut lists = wanted();
     for (kind, key, setting) in [
         (Kind::Schemas, REGISTRY_URL, "barnabas.schema.registry.listener"),
-        (Kind::Connectors, CONNECT_URL, "connect.enable=true"),
+        (Kind::Connectors, CONNECT_URL, "connect.enable=true in its properties file"),
     ] {
         if !properties.contains_key(key) && lists.remove(&kind).is_some_and(|list| !list.is_empty()) {
             eprintln!("{FILE}: this node creates no {} without {setting}", kind.key());
@@ -137,6 +137,9 @@ pub(super) fn split<'a>(list: &'a str, separators: Option<&str>) -> Vec<&'a str>
 }
 
 pub(super) fn topic(entry: &str) -> Result<(Id, Resource), String> {
+    if ["compact", "delete"].contains(&entry) {
+        return Err(format!("to give a topic both policies, set {SEPARATOR} to another sign than the comma"));
+    }
     let mut item = json!({});
     let mut parts = entry.splitn(4, ':').map(str::trim);
     for key in ["name", topics::PARTITIONS, topics::REPLICAS] {

@@ -68,6 +68,7 @@ fn mistakes_are_reported_with_their_line() {
         ("topics: [{name: a, config: {retention.ms: 60.000}}]", "line 1: write the number without"),
         ("topics: [{name: !env A}]", "line 1: tags are not"),
         ("topics: &a [*a]", "line 1: the alias refers to itself"),
+        ("users: [{name: a, password:b}]", "line 1: a key needs a colon and a space"),
         ("users: [{name: a, password: b}]", "line 1: expected {env: NAME} or {file: PATH}"),
         ("acls: [{principal: a, topic: b, operations: Read}]", "line 1: a principal has"),
         ("acls: [{principal: 'User:a', topic: b*, operations: Read}]", "line 1: * is a wildcard only"),
@@ -143,6 +144,35 @@ fn deletion_spares_nodes_services_and_the_caller() {
 }
 
 #[test]
+fn patterns_protect_what_connect_uses() {
+    let existing = resources(
+        "{topics: [{name: logs-a}, {name: other}],
+          acls: [{principal: 'User:worker', topic: connect-, patternType: prefixed, operations: Write}]}",
+    );
+    let connectors = resources(
+        "connectors: [{name: a, config: {connector.class: A, topics.regex: logs-.*, hook: canary}}]",
+    );
+    let mut protection = Protection::default();
+    protection.connect_topics.push("connect-offsets".to_owned());
+    protection.add_named_by(&connectors);
+    protection.add_principals(existing.keys().filter_map(Id::acl), None);
+    let deletions = |existing| plan::changes(&Resources::new(), existing, &deleting(), &protection);
+    let deleted = deletions(&existing).into_iter().filter(|change| change.is_difference());
+    assert_eq!(Vec::from_iter(deleted.map(|change| change.id.to_string())), ["topic other"]);
+    assert!(!report::json(&deletions(&connectors)[0]).to_string().contains("canary"));
+}
+
+#[test]
+fn rules_that_can_match_nothing_are_not_created() {
+    let wanted = resources(
+        "{quotas: [{user: 'User:a', config: {request_percentage: 1}}],
+          acls: [{principal: 'User:a', topic: pay*, patternType: prefixed, permission: deny, operations: Read}]}",
+    );
+    let changes = plan::changes(&wanted, &Resources::new(), &deleting(), &Protection::default());
+    assert_eq!(changes.iter().filter(|change| change.error.is_some()).count(), 2);
+}
+
+#[test]
 fn the_variable_of_topics_has_the_forms_of_compose_files() {
     assert_eq!(startup::split("\"a:1:1, b:2:1,\"", None), ["a:1:1", "b:2:1"]);
     assert_eq!(
@@ -151,6 +181,7 @@ fn the_variable_of_topics_has_the_forms_of_compose_files() {
     );
     let (_, topic) = startup::topic("a:2:1:compact --config=retention.ms=5").unwrap();
     assert_eq!(Vec::from_iter(topic.fields.values()), ["compact", "2", "1", "5"]);
+    assert!(startup::topic("delete").is_err());
     assert!(startup::topic("a:two:1").is_err());
 }
 

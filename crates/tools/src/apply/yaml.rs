@@ -79,6 +79,10 @@ impl Node {
 
     pub fn check_keys(&self, known: &[&str]) -> Result<(), Fault> {
         match self.entries()?.iter().find(|(key, _)| !known.contains(&key.as_str())) {
+            // The text after the sign may be a password.
+            Some((key, node)) if key.contains([':', '=']) => {
+                Err(node.fault("a key needs a colon and a space before its value"))
+            }
             Some((key, node)) => Err(node.fault(format!("unknown key {key:?} {}", hint(key, known)))),
             None => Ok(()),
         }

@@ -31,7 +31,7 @@ fn a_node_creates_the_file_and_the_command_changes_it() {
         assert!(!output.contains("s3cr3t"), "{output}");
         output
     };
-    apply(0, "cluster.yaml", "Nothing to change.");
+    apply(0, "cluster.yaml", "Only the secrets that cannot be compared");
     let exported = apply(0, "--export", "- name: extra\n    partitions: 2");
 
     // One impossible change prevents the possible ones.
@@ -60,6 +60,9 @@ fn a_node_creates_the_file_and_the_command_changes_it() {
     write("{topics: [name: extra, name: 007]}");
     let kept = apply(0, "cluster.yaml --delete topics", "Nothing to change.");
     assert!(kept.contains("= topic dlq.jobs") && kept.contains("= topic orders"), "{kept}");
+    let without_worker =
+        format!("barnabas apply cluster.yaml --delete topics --bootstrap-server 127.0.0.1:{}", node.port);
+    user.expect(1, &without_worker, "Name a worker with --connect-url");
 
     let rest = "users: []\nquotas: []\nacls: []\nschemas: []\nconnectors: []\n...\n";
     write("topics: [{name: orders}]\n");
