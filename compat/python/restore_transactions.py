@@ -15,7 +15,6 @@ from pathlib import Path
 from typing import Any
 
 from confluent_kafka import OFFSET_BEGINNING, KafkaError, KafkaException, Producer, TopicPartition
-
 from restore import PARTITIONS, Cluster, until
 
 LINES = "streams-plaintext-input"

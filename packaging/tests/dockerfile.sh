@@ -3,7 +3,7 @@ source "$(dirname "$0")/engine/docker.sh"
 compose=(docker-compose --project-name test --file "$tests/../../compose.yaml")
 
 tar --create --directory "$CACHE/base" . | docker import - "$(sed -n 's/^ARG BUILD_IMAGE=//p' "$tests/../../Dockerfile")" >/dev/null
-"${compose[@]}" up --wait >compose.log 2>&1
+"${compose[@]}" up --wait >compose.log 2>&1 || fail "$("${compose[@]}" logs)"
 
 settings() {
     docker image inspect --format '{{with .Config}}{{.User}} {{.Env}} {{.Entrypoint}} {{.Cmd}} {{.ExposedPorts}} {{.Volumes}}{{end}}' "$1"

@@ -5,7 +5,7 @@ use anyhow::Result;
 use crate::support::connector_programs::{self, RECIPES};
 use crate::support::{install, shell};
 
-const SCRIPTS: [&str; 9] = [
+const SCRIPTS: [&str; 11] = [
     "bench/balancing/balancing.py",
     "bench/instructions",
     "bench/mirror/mirror.py",
@@ -14,7 +14,9 @@ const SCRIPTS: [&str; 9] = [
     "compat/python/chaos_operator",
     "compat/python/cluster_mirror.py",
     "compat/python/restore.py",
+    "compat/python/restore_transactions.py",
     "compat/python/stall_shards.py",
+    "packaging/tests/testcontainers/python/start.py",
 ];
 
 pub fn run() -> Result<()> {

@@ -3,7 +3,8 @@
 import subprocess
 import sys
 
-from testcontainers.community.kafka import KafkaContainer
+# Only the test installs this package.
+from testcontainers.community.kafka import KafkaContainer  # type: ignore[import-not-found]
 
 
 def main(image: str, kraft_image: str, check: str) -> None:
