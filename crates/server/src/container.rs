@@ -77,7 +77,8 @@ fn check_formatted(container: &Container, config: &StaticConfig, is_scripted: bo
     if !container.scram_users.is_empty() {
         warn(
             "SCRAM users are created only with a new volume, and their first passwords stay valid. To add a user or to \
-             change a password, log in with PLAIN or as an existing user, and run `barnabas users add`",
+             change a password, log in with PLAIN or as an existing user, and run `barnabas users add`. Change the \
+             variables too, because PLAIN keeps using them",
         );
     }
     let Some((variable, id)) = &container.cluster_id else { return Ok(()) };

@@ -106,7 +106,20 @@ pub fn changes(
             });
         }
     }
+    if !scope.deletes.contains(&Kind::Acls) && !scope.only_creates {
+        changes.extend(unlisted_acls(wanted, existing));
+    }
     changes
+}
+
+/// Whoever takes an operation out of the file may believe that it is revoked.
+fn unlisted_acls(wanted: &Resources, existing: &Resources) -> Vec<Change> {
+    let principals: BTreeSet<&String> = wanted.keys().filter_map(Id::acl).map(|acl| &acl.principal).collect();
+    let is_unlisted = |id: &&Id| {
+        !wanted.contains_key(id) && id.acl().is_some_and(|acl| principals.contains(&acl.principal))
+    };
+    let note = "still applies, although the file does not list it. To revoke it, add --delete acls";
+    existing.keys().filter(is_unlisted).map(|id| Change::keep(id, note.to_owned())).collect()
 }
 
 fn compare(

@@ -163,6 +163,16 @@ fn patterns_protect_what_connect_uses() {
 }
 
 #[test]
+fn an_operation_that_has_left_the_file_is_named() {
+    let acls = |operations| {
+        resources(&format!("acls: [{{principal: 'User:a', topic: b, operations: {operations}}}]"))
+    };
+    let changes =
+        plan::changes(&acls("Read"), &acls("[Read, Write]"), &Scope::default(), &Protection::default());
+    assert_eq!(report::lines(&changes[0])[0], "= acl allow User:a Write on topic b");
+}
+
+#[test]
 fn rules_that_can_match_nothing_are_not_created() {
     let wanted = resources(
         "{quotas: [{user: 'User:a', config: {request_percentage: 1}}],
