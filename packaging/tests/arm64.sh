@@ -12,8 +12,8 @@ exec "$@"
 END
 arm64=(unshare --user --map-root-user --mount bash -e emulate "$CACHE/barnabas")
 
-echo "    pages of 64 KiB"
-prints "$VERSION" qemu-aarch64 -p 65536 "$CACHE/barnabas" --version
+echo "    the allocator suits kernels with pages of 64 KiB"
+prints "Page size: 65536" env _RJEM_MALLOC_CONF=stats_print:true "${arm64[@]}" --version
 
 echo "    the quick start"
 "${arm64[@]}" >node.log 2>&1 &
