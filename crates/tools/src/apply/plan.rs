@@ -112,7 +112,7 @@ pub fn changes(
     changes
 }
 
-/// Whoever takes an operation out of the file may believe that it is revoked.
+/// Reports the unlisted ACLs of listed principals, because removing an operation from the file does not revoke it.
 fn unlisted_acls(wanted: &Resources, existing: &Resources) -> Vec<Change> {
     let principals: BTreeSet<&String> = wanted.keys().filter_map(Id::acl).map(|acl| &acl.principal).collect();
     let is_unlisted = |id: &&Id| {
