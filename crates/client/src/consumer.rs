@@ -44,6 +44,7 @@ pub use assignor::{Assignments, Assignor, Member};
 pub use config::{ConsumerConfig, ConsumerOptions, GroupProtocol, IsolationLevel, OffsetReset};
 pub use group_offsets::GroupOffsets;
 pub use offsets::{Committed, EARLIEST, LATEST, Listed, ListedOffset, list as list_offsets};
+pub use positions::PositionReset;
 pub use reader::PartitionReader;
 pub use rebalances::Rebalance;
 pub use stream::RecordStream;
@@ -110,6 +111,7 @@ pub struct Consumer {
     /// Partitions that were revoked since the last poll started. Their offsets can still be committed.
     revoked: BTreeMap<TopicPartition, Position>,
     rebalances: Rebalances,
+    resets: BTreeMap<TopicPartition, PositionReset>,
     last_commit: Instant,
     committing: Option<JoinHandle<()>>,
     /// The offsets of `commit_async` that wait for the commit in progress.
@@ -175,6 +177,7 @@ impl Consumer {
             yielded: Instant::now(),
             revoked: BTreeMap::new(),
             rebalances: Rebalances::default(),
+            resets: BTreeMap::new(),
             last_commit: Instant::now(),
             committing: None,
             unsent_offsets: Arc::default(),
@@ -343,6 +346,7 @@ impl Consumer {
             position.leader_epoch = None;
             position.lookup = Lookup::Due;
             position.lookup_error = None;
+            position.out_of_range = None;
         }
         self.fetcher.forget(partition);
     }

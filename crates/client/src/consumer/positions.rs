@@ -32,6 +32,20 @@ pub struct Position {
     failed_lookups: u32,
     /// Why the last of them has failed.
     pub lookup_error: Option<Error>,
+    /// The offset that was out of range, while `auto.offset.reset` looks up the next one.
+    pub out_of_range: Option<i64>,
+}
+
+/// The consumer has left a position because the partition's log no longer has it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct PositionReset {
+    /// The offset that the consumer wanted to read.
+    pub from: i64,
+    /// The offset at which it continues. If that is greater, the records in between were not read.
+    pub to: i64,
+    /// The topic was deleted and created again, so the two offsets belong to different logs.
+    pub is_topic_recreated: bool,
 }
 
 /// The progress of looking up the offset at which to start reading a partition.
@@ -53,6 +67,12 @@ pub enum LookupResult {
 }
 
 impl Consumer {
+    /// Returns the first reset of each partition since the last call, as when retention has deleted unread records.
+    /// With `auto.offset.reset=none`, `poll` returns an error instead.
+    pub fn take_resets(&mut self) -> BTreeMap<TopicPartition, PositionReset> {
+        std::mem::take(&mut self.resets)
+    }
+
     /// Handles finished offset lookups, and starts those that are due.
     pub(super) fn find_positions(&mut self) -> Result<(), Error> {
         while let Some(ended) = self.lookups.try_join_next_with_id() {
@@ -125,8 +145,17 @@ impl Consumer {
         position.leader_epoch = None;
         self.fetcher.forget(partition);
         let remedy = match truncated_to {
-            Some(_) => "Reading continues there",
+            Some(to) => {
+                let is_topic_recreated = matches!(divergence, Some(Divergence::Recreated));
+                self.resets.entry(partition.clone()).or_insert(PositionReset {
+                    from: offset,
+                    to,
+                    is_topic_recreated,
+                });
+                "Reading continues there"
+            }
             None => {
+                position.out_of_range = Some(offset);
                 position.reset = Some(reset);
                 "Resetting the offset by auto.offset.reset"
             }
@@ -236,6 +265,10 @@ impl Consumer {
                 Some(Ok(listed)) => {
                     position.offset = Some(listed.offset);
                     position.failed_lookups = 0;
+                    if let Some(from) = position.out_of_range.take() {
+                        let reset = PositionReset { from, to: listed.offset, is_topic_recreated: false };
+                        self.resets.entry(partition.clone()).or_insert(reset);
+                    }
                     // The end of a log can be lost before the first record arrives.
                     if position.reset.take() == Some(LATEST) && listed.leader_epoch >= 0 {
                         position.leader_epoch = Some(listed.leader_epoch);
