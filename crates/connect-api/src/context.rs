@@ -103,6 +103,13 @@ pub enum SinkRequest {
     Report(Box<SinkRecord>, Error),
 }
 
+/// The worker's side of [`SinkContext::require_single_partition`].
+#[doc(hidden)]
+pub trait PartitionCounts {
+    /// The current number of the topic's partitions.
+    fn count<'a>(&'a self, topic: &'a str) -> LocalBoxFuture<'a, Result<usize>>;
+}
+
 /// A sink task's way to the worker. Requests take effect when the task's current call returns.
 #[derive(Clone)]
 pub struct SinkContext {
@@ -114,12 +121,37 @@ pub struct SinkContext {
     pub metrics: Metrics,
     can_report: bool,
     requests: Rc<RefCell<Vec<SinkRequest>>>,
+    partition_counts: Option<Rc<dyn PartitionCounts>>,
 }
 
 impl SinkContext {
     /// `can_report` is true if the connector has a dead letter topic or logs errors.
     pub fn new(connector: Arc<str>, task: u32, metrics: Metrics, can_report: bool) -> SinkContext {
-        SinkContext { connector, task, metrics, can_report, requests: Rc::default() }
+        SinkContext { connector, task, metrics, can_report, requests: Rc::default(), partition_counts: None }
+    }
+
+    /// For the worker: a context that knows the topics' partitions.
+    #[doc(hidden)]
+    pub fn with_partition_counts(self, counts: Rc<dyn PartitionCounts>) -> SinkContext {
+        SinkContext { partition_counts: Some(counts), ..self }
+    }
+
+    /// Call this before an `operation` on a whole table, such as a truncate. It is a data error if the record's topic has
+    /// several partitions, because their records have no common order. Other errors mean that Kafka has not answered.
+    pub async fn require_single_partition(&self, record: &SinkRecord, operation: &str) -> Result<()> {
+        let TopicPartition { topic, partition } = &record.origin.partition;
+        let count = match &self.partition_counts {
+            Some(counts) => counts.count(topic).await?,
+            None => 1,
+        };
+        if count == 1 && *partition == 0 {
+            return Ok(());
+        }
+        Err(Error::data(format_args!(
+            "The {operation} is refused, because the topic {topic} has several partitions. It is not ordered with the \
+             records of the other partitions, so it could delete later rows or keep earlier ones. Use a topic with \
+             one partition, or delete the rows one by one in the source."
+        )))
     }
 
     /// The task's warnings and retries, which its status shows.

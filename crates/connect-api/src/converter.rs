@@ -80,4 +80,7 @@ pub trait HeaderConverter {
 
     /// Java's `toConnectHeader`.
     fn decode_header(&mut self, topic: &str, key: &str, bytes: Option<&Bytes>) -> Result<Data>;
+
+    /// Like [`Converter::set_health`].
+    fn set_health(&mut self, _health: Health) {}
 }

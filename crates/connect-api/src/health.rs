@@ -43,12 +43,26 @@ struct Warning {
     logged: Instant,
     /// The task has restarted since, and has not found it again.
     is_inherited: bool,
+    kind: Kind,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Kind {
+    Plain,
+    /// [`Health::count_loss`], with the total.
+    Loss(u64),
+    /// [`Health::report_gap`]
+    Gap,
 }
 
 impl Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let origin = if self.is_inherited { "Before an automatic restart: " } else { "" };
-        write!(f, "{origin}{}", self.text)
+        match self.kind {
+            Kind::Plain => write!(f, "{origin}{}", self.text),
+            Kind::Loss(total) => write!(f, "{origin}{} Count so far: {total}.", self.text),
+            Kind::Gap => write!(f, "{}{}", Health::GAP_PREFIX, self.text),
+        }
     }
 }
 
@@ -63,6 +77,9 @@ pub struct Retry {
 }
 
 impl Health {
+    /// The start of each warning of [`Health::report_gap`].
+    pub const GAP_PREFIX: &str = "Gap in the input: ";
+
     /// For the worker: a `Health` whose texts pass through `log`.
     #[doc(hidden)]
     pub fn with_log(log: Arc<dyn HealthLog>) -> Health {
@@ -83,13 +100,51 @@ impl Health {
     /// Shows a warning in the status until an operator restarts the task, and logs it. It should name the cause and the remedy,
     /// and replaces an earlier warning with the same key. A changed text is logged at most once a minute.
     pub fn warn(&self, key: &str, message: impl Display) {
-        self.add_warning(key, self.shown(message));
+        self.add_warning(key, self.shown(message), Kind::Plain);
     }
 
-    fn add_warning(&self, key: &str, text: String) {
+    /// Counts values or records that were changed or dropped as the configuration says. The warning is the first
+    /// `description` for this key, which should name the place and the remedy, followed by the total.
+    pub fn count_loss(&self, key: &str, count: u64, description: impl Display) {
+        if count == 0 {
+            return;
+        }
+        if let Some(Warning { kind: Kind::Loss(total), is_inherited, .. }) =
+            self.state().warnings.get_mut(key)
+        {
+            *total = total.saturating_add(count);
+            *is_inherited = false;
+            return;
+        }
+        self.add_warning(key, self.shown(description), Kind::Loss(count));
+    }
+
+    /// Warns of input that the task has missed. A later start cannot find such a gap again, so the worker keeps the
+    /// warning when the task moves or its worker restarts.
+    pub fn report_gap(&self, key: &str, message: impl Display) {
+        self.add_warning(key, self.shown(message), Kind::Gap);
+    }
+
+    /// For the worker: the warnings, and the keys of the gaps with which they begin.
+    #[doc(hidden)]
+    pub fn warnings_with_gap_keys(&self) -> (Vec<String>, Vec<String>) {
+        let state = self.state();
+        let (gaps, others): (Vec<_>, Vec<_>) =
+            state.warnings.iter().partition(|(_, warning)| warning.kind == Kind::Gap);
+        let mut texts: Vec<String> =
+            gaps.iter().chain(&others).map(|(_, warning)| warning.to_string()).collect();
+        if let Some((_, latest)) = &state.overflow {
+            texts.push(format!("There are more than {WARNINGS_MAX} warnings. The latest: {}", latest.text));
+        }
+        (texts, gaps.into_iter().map(|(key, _)| key.clone()).collect())
+    }
+
+    fn add_warning(&self, key: &str, text: String, kind: Kind) {
         let now = Instant::now();
         let mut state = self.state();
-        let has_space = state.warnings.len() < WARNINGS_MAX || state.warnings.contains_key(key);
+        // Other warnings must not crowd out a gap, which is found only once.
+        let limit = if kind == Kind::Gap { 2 * WARNINGS_MAX } else { WARNINGS_MAX };
+        let has_space = state.warnings.len() < limit || state.warnings.contains_key(key);
         let earlier = match has_space {
             true => state.warnings.get(key),
             false => state.overflow.as_ref().map(|(_, warning)| warning),
@@ -103,7 +158,7 @@ impl Health {
                 now
             }
         };
-        let warning = Warning { text, logged, is_inherited: false };
+        let warning = Warning { text, logged, is_inherited: false, kind };
         if has_space {
             state.warnings.insert(key.to_owned(), warning);
         } else {
@@ -150,14 +205,9 @@ impl Health {
         self.state().restart_hazard.clone()
     }
 
-    /// The warnings, ordered by key.
+    /// The gaps and then the other warnings, each ordered by key.
     pub fn warnings(&self) -> Vec<String> {
-        let state = self.state();
-        let mut texts: Vec<String> = state.warnings.values().map(Warning::to_string).collect();
-        if let Some((_, latest)) = &state.overflow {
-            texts.push(format!("There are more than {WARNINGS_MAX} warnings. The latest: {}", latest.text));
-        }
-        texts
+        self.warnings_with_gap_keys().0
     }
 
     /// The failed attempts since the last success, if there are any.
@@ -233,6 +283,17 @@ mod tests {
         health.clear_warning("cleared");
         health.warn("found", "found");
         assert_eq!(health.warnings(), ["found", "Before an automatic restart: lost"]);
+    }
+
+    #[test]
+    fn a_loss_is_counted_across_automatic_restarts() {
+        let earlier = Health::default();
+        earlier.count_loss("none", 0, "Nothing is lost.");
+        earlier.count_loss("price", 2, "Prices are rounded.");
+        let health = Health::default();
+        health.inherit_warnings(&earlier);
+        health.count_loss("price", 3, "Prices are rounded.");
+        assert_eq!(health.warnings(), ["Prices are rounded. Count so far: 5."]);
     }
 
     #[test]

@@ -12,9 +12,11 @@ mod converter;
 mod data;
 pub mod erased;
 mod error;
+pub mod exact;
 mod health;
 pub mod java;
 mod metrics;
+mod names;
 mod plugins;
 mod position;
 mod record;
@@ -30,12 +32,15 @@ pub mod values;
 pub use bigdecimal::{self, BigDecimal};
 pub use client::{Bytes, Properties, RecordMetadata, Str, TimestampType, TopicPartition};
 pub use config::{CheckedKey, Config, ConfigDef, Key, Refusal, UnknownKey, Width};
-pub use context::{ConnectorContext, OffsetReader, OffsetStore, SinkContext, SinkRequest, SourceContext};
+pub use context::{
+    ConnectorContext, OffsetReader, OffsetStore, PartitionCounts, SinkContext, SinkRequest, SourceContext,
+};
 pub use converter::{Converted, Converter, HeaderConverter, Role};
 pub use data::{Data, Decimal, Field, Logical, Map, Schema, SchemaBuilder, Struct, Type, Value};
 pub use error::{Error, ErrorKind, Result};
 pub use health::{Health, HealthLog, Retry};
 pub use metrics::{Gauge, Metrics, Sample};
+pub use names::Names;
 pub use plugins::{BARNABAS_VERSION, KAFKA_VERSION, Plugin, PluginKind, Plugins};
 pub use position::{JsonMap, Position, SourceOffset, SourcePartition};
 pub use record::{Header, Origin, Record, SinkRecord, SourceRecord, TransactionEnd};

@@ -1,6 +1,6 @@
 //! Single message transforms, and the predicates that switch them on.
 
-use crate::{Origin, Record, Result};
+use crate::{Health, Origin, Record, Result};
 
 /// Whether a record goes on after a transform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +19,9 @@ pub trait Transform {
     /// After a retriable error the worker calls again, so the record must be unchanged. After any other error the
     /// record may be in any state.
     fn apply(&mut self, record: &mut Record, origin: Option<&Origin>) -> Result<Outcome>;
+
+    /// Gives the transform the task's [`Health`], so that it can count the values that it loses.
+    fn set_health(&mut self, _health: Health) {}
 }
 
 /// Decides whether a transform applies to a record.

@@ -97,13 +97,18 @@ impl Pipeline {
             Ok(Named(plugin.class.clone(), converter))
         };
         let (header, own) = converter(settings, plugins, config.values(), "header.converter")?;
+        let mut header = Named(header.class.clone(), header.new_header_converter(&own)?);
+        header.1.set_health(run.instance.health.of_run());
         let step = |alias: &String| {
-            Step::new(config, alias).map_err(|error| error.context(format_args!("transforms.{alias}")))
+            let mut step = Step::new(config, alias)
+                .map_err(|error| error.context(format_args!("transforms.{alias}")))?;
+            step.transform.1.set_health(run.instance.health.of_run());
+            Ok(step)
         };
         Ok(Pipeline {
             key: of_role("key.converter", Role::Key)?,
             value: of_role("value.converter", Role::Value)?,
-            header: Named(header.class.clone(), header.new_header_converter(&own)?),
+            header,
             steps: config.common.list("transforms").iter().map(step).collect::<Result<_>>()?,
         })
     }

@@ -1,13 +1,28 @@
 //! A sink connector and its first task, with partitions and committed offsets in memory.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+use futures_util::future::LocalBoxFuture;
 
 use super::{NAME, Running, validation_warnings};
 use crate::erased::AnySinkTask;
 use crate::{
-    Error, Metrics, Origin, Plugin, Plugins, Record, Result, Retry, SinkConnector, SinkContext, SinkOffsets,
-    SinkRecord, SinkRequest, TimestampType, TopicPartition,
+    Error, Metrics, Origin, PartitionCounts, Plugin, Plugins, Record, Result, Retry, SinkConnector,
+    SinkContext, SinkOffsets, SinkRecord, SinkRequest, TimestampType, TopicPartition,
 };
+
+/// The records of each partition.
+#[derive(Default)]
+struct Logs(RefCell<BTreeMap<TopicPartition, Vec<Record>>>);
+
+impl PartitionCounts for Logs {
+    fn count<'a>(&'a self, topic: &'a str) -> LocalBoxFuture<'a, Result<usize>> {
+        let count = self.0.borrow().keys().filter(|partition| &*partition.topic == topic).count();
+        Box::pin(std::future::ready(Ok(count)))
+    }
+}
 
 /// A sink under test. Its task gets a partition with the first record of that partition.
 pub struct SinkTest {
@@ -16,7 +31,7 @@ pub struct SinkTest {
     /// `None` after a failed restart.
     task: Option<Box<dyn AnySinkTask>>,
     context: SinkContext,
-    logs: BTreeMap<TopicPartition, Vec<Record>>,
+    logs: Rc<Logs>,
     /// The next offset of each open partition.
     positions: SinkOffsets,
     paused: BTreeSet<TopicPartition>,
@@ -31,8 +46,9 @@ impl SinkTest {
         plugins.add_sink::<C>();
         let plugin = plugins.connector(C::CLASS)?.clone();
         let mut running = Running::start(&plugin, config, None).await?;
-        let (task, context) = start_task(&plugin, &mut running).await?;
-        let (logs, positions, paused, committed, reported) = Default::default();
+        let logs = Rc::default();
+        let (task, context) = start_task(&plugin, &mut running, &logs).await?;
+        let (positions, paused, committed, reported) = Default::default();
         Ok(SinkTest {
             plugin,
             running,
@@ -51,15 +67,21 @@ impl SinkTest {
         for mut record in records {
             let partition =
                 TopicPartition { topic: record.topic.clone(), partition: *record.partition.get_or_insert(0) };
-            self.logs.entry(partition).or_default().push(record);
+            self.logs.0.borrow_mut().entry(partition).or_default().push(record);
         }
         self.deliver().await
     }
 
     /// Gives the task, in one `put`, the records that it has not had yet. After an error the next call repeats them.
     pub async fn deliver(&mut self) -> Result<()> {
-        let new: Vec<_> =
-            self.logs.keys().filter(|partition| !self.positions.contains_key(partition)).cloned().collect();
+        let new: Vec<_> = self
+            .logs
+            .0
+            .borrow()
+            .keys()
+            .filter(|partition| !self.positions.contains_key(partition))
+            .cloned()
+            .collect();
         if !new.is_empty() {
             self.positions
                 .extend(new.iter().map(|one| (one.clone(), self.committed.get(one).copied().unwrap_or(0))));
@@ -67,7 +89,9 @@ impl SinkTest {
         }
         self.serve_requests().await?;
         let mut records = Vec::new();
-        for (partition, log) in self.logs.iter().filter(|(partition, _)| !self.paused.contains(partition)) {
+        for (partition, log) in
+            self.logs.0.borrow().iter().filter(|(partition, _)| !self.paused.contains(partition))
+        {
             for (offset, record) in (0..).zip(log).filter(|(offset, _)| *offset >= self.positions[partition])
             {
                 let origin = Origin {
@@ -138,7 +162,7 @@ impl SinkTest {
     pub async fn crash(&mut self) -> Result<()> {
         // The old task must release its files and sockets before the new one starts.
         self.task = None;
-        let (task, context) = start_task(&self.plugin, &mut self.running).await?;
+        let (task, context) = start_task(&self.plugin, &mut self.running, &self.logs).await?;
         (self.task, self.context) = (Some(task), context);
         self.positions.clear();
         self.paused.clear();
@@ -178,10 +202,15 @@ impl SinkTest {
     }
 }
 
-async fn start_task(plugin: &Plugin, running: &mut Running) -> Result<(Box<dyn AnySinkTask>, SinkContext)> {
+async fn start_task(
+    plugin: &Plugin,
+    running: &mut Running,
+    logs: &Rc<Logs>,
+) -> Result<(Box<dyn AnySinkTask>, SinkContext)> {
     let configs = running.task_configs().await?;
     let config = configs.first().ok_or_else(|| Error::failed("the connector has no task"))?;
-    let context = SinkContext::new(NAME.into(), 0, Metrics::default(), true);
+    let context =
+        SinkContext::new(NAME.into(), 0, Metrics::default(), true).with_partition_counts(logs.clone());
     Ok((plugin.sink().expect("the plugin is a sink").start_task(config, context.clone()).await?, context))
 }
 

@@ -5,19 +5,24 @@ mod commits;
 mod dead_letters;
 mod delivery;
 mod missing_topics;
+mod partition_counts;
 mod predecessors;
 mod progress;
 
 use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::time::Duration;
 
-use client::{ClientKind, Consumer, ConsumerOptions, ConsumerRecord, Pattern, Rebalance, TopicPartition};
+use client::{
+    ClientKind, Cluster, Consumer, ConsumerOptions, ConsumerRecord, Pattern, Rebalance, TopicPartition,
+};
 use connect_api::erased::AnySinkTask;
 use connect_api::{Error, Regex, Result, SinkContext, SinkRecord, SinkRequest};
 use tokio::time::{Instant, sleep, timeout};
 
 use dead_letters::DeadLetters;
 use missing_topics::Topics;
+use partition_counts::CurrentPartitions;
 use predecessors::Predecessors;
 use progress::Progress;
 
@@ -88,7 +93,7 @@ pub async fn run(run: &TaskRun<'_>) -> Result<()> {
 }
 
 /// The predecessors are unknown if the user has set a client id, because all tasks have that one.
-fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Option<Predecessors>)> {
+fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Cluster, Option<Predecessors>)> {
     let (config, group) = (run.connector, run.connector.group_id());
     run.instance.meter.update(|totals| totals.consumer_group = Some(run.instance.scrub(&group)));
     let client_id = format!("connector-consumer-{}", run.id);
@@ -118,9 +123,13 @@ fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Option<Predecessors>)> {
     }
     // From now on a poll returns at each rebalance, before the group gives partitions to another member.
     consumer.take_rebalances();
-    let (cluster, has_own_id) =
-        (clients::cluster(&properties)?, properties.get("client.id") == Some(&client_id));
-    Ok((consumer, has_own_id.then_some(Predecessors { cluster, group, client_id, heartbeat_interval })))
+    let cluster = clients::cluster(&properties)?;
+    let has_own_id = properties.get("client.id") == Some(&client_id);
+    Ok((
+        consumer,
+        cluster.clone(),
+        has_own_id.then_some(Predecessors { cluster, group, client_id, heartbeat_interval }),
+    ))
 }
 
 fn after(delay: Duration) -> Instant {
@@ -131,11 +140,13 @@ impl<'a> Sink<'a> {
     async fn start(run: &'a TaskRun<'a>) -> Result<Sink<'a>> {
         let class =
             run.connector.plugin.sink().ok_or_else(|| Error::config("The connector is not a sink."))?;
-        let (pipeline, (consumer, predecessors)) = (Pipeline::new(run)?, subscribe(run)?);
+        let pipeline = Pipeline::new(run)?;
+        let (consumer, cluster, predecessors) = subscribe(run)?;
         let dead_letters = DeadLetters::open(run).await?;
         let can_report = dead_letters.is_some() || run.tolerance.logs;
         let gauges = run.instance.meter.new_gauges(run.instance.health.of_run());
-        let context = SinkContext::new(run.id.connector.as_str().into(), run.id.task, gauges, can_report);
+        let context = SinkContext::new(run.id.connector.as_str().into(), run.id.task, gauges, can_report)
+            .with_partition_counts(Rc::new(CurrentPartitions(cluster)));
         let task = class.start_task(&run.config, context.clone()).await?;
         if let Some(predecessors) = predecessors {
             predecessors.remove_in_background().await;
