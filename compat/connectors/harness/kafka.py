@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any, Self
 
 import confluent_kafka
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
 from harness.process import ROOT, Service, free_port, until
 
@@ -74,9 +74,28 @@ class Kafka:
         for node in self.nodes:
             node.kill()
 
-    def create(self, topic: str, partitions: int = 1) -> None:
-        admin = AdminClient(self._client)
-        admin.create_topics([NewTopic(topic, partitions)])[topic].result()
+    def admin(self) -> Any:
+        """Keep the client until its requests have ended."""
+        return AdminClient(self._client)
+
+    def create(self, topic: str, partitions: int = 1, config: Mapping[str, object] | None = None) -> None:
+        admin = self.admin()
+        admin.create_topics([NewTopic(topic, partitions, config=dict(config or {}))])[topic].result()
+
+    def delete(self, topic: str) -> None:
+        admin = self.admin()
+        admin.delete_topics([topic])[topic].result()
+
+    def add_partitions(self, topic: str, total: int) -> None:
+        admin = self.admin()
+        admin.create_partitions([NewPartitions(topic, total)])[topic].result()
+
+    def delete_records(self, topic: str, partitions: int = 1) -> None:
+        """Deletes all records, as retention does."""
+        admin = self.admin()
+        ends = [confluent_kafka.TopicPartition(topic, it, confluent_kafka.OFFSET_END) for it in range(partitions)]
+        for deleted in admin.delete_records(ends).values():
+            deleted.result()
 
     def producer(self) -> Any:
         """An idempotent producer that never gives up on a record."""

@@ -98,6 +98,18 @@ class Worker(Service):
         status, answer = self.send("GET", f"/connectors/{name}/status")
         return [answer["connector"] | answer.get("connector_health", {}), *answer["tasks"]] if status == 200 else []
 
+    def stop_connector(self, name: str) -> None:
+        self.ask("PUT", f"/connectors/{name}/stop")
+        until(f"{name} to stop", lambda: [job["state"] for job in self.jobs(name)] == ["STOPPED"])
+
+    def resume(self, name: str) -> None:
+        self.ask("PUT", f"/connectors/{name}/resume")
+
+    def complaints(self, *names: str) -> list[str]:
+        """The warnings and the traces in the statuses of these connectors."""
+        jobs = [job for name in names for job in self.jobs(name)]
+        return [text for job in jobs for text in [*job.get("warnings", []), job.get("trace")] if text]
+
     def failure(self, name: str) -> str:
         """Waits until the connector or a task fails. Returns its message."""
         return str(
