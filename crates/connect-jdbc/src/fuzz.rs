@@ -125,8 +125,12 @@ fn no_type_cell_or_value_makes_a_panic() {
             Cell::Integer(number(random)),
             Cell::Real(f64::from_bits(random.next_u64())),
         ];
-        let row =
-            rules.row(&rules.schema(None, &columns).unwrap(), &columns, vec![pick(&cells, random).clone()]);
+        let row = rules.row(
+            &rules.schema(None, &columns).unwrap(),
+            &columns,
+            vec![pick(&cells, random).clone()],
+            |_, _| {},
+        );
         let renderer = Renderer { dialect, calendar: &rules.calendar };
         for value in row
             .map(Struct::into_values)

@@ -80,8 +80,7 @@ impl Session {
 fn cells(row: Row) -> impl Iterator<Item = Cell> {
     let text = |text: String| Cell::Bytes(text.into());
     row.unwrap_raw().into_iter().map(move |value| match value.unwrap_or(Value::NULL) {
-        // MySQL's zero date stands for no date.
-        Value::NULL | Value::Date(0, 0, 0, ..) => Cell::Null,
+        Value::NULL => Cell::Null,
         Value::Bytes(bytes) => Cell::Bytes(bytes.into()),
         Value::Int(number) => Cell::Integer(number),
         Value::UInt(number) => i64::try_from(number).map_or_else(|_| text(number.to_string()), Cell::Integer),

@@ -1,12 +1,12 @@
-//! The columns that order a table's rows, the query for the rows after a place, and the offset of a place.
+//! The columns that order a table's rows, the queries for the rows between two places, and the offset of a place.
 
 use connect_api::{Error, JsonMap, Result, SourceOffset};
 
 use super::settings::Settings;
 use crate::calendar::{Calendar, SECOND};
-use crate::database::{Cell, Column, Dialect, Kind, TableName, find_column};
+use crate::database::{Cell, Column, Connection, Dialect, Kind, TableName, find_column};
 
-/// Where reading goes on. A part that is `None` sets no lower limit.
+/// Where reading goes on. A part that is `None` sets no limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Place {
     /// In an offset it is an instant. In a [`Cursor`] it is the time as the column has it.
@@ -48,7 +48,26 @@ impl Place {
     }
 }
 
+/// The rows after one place, up to and including another.
+#[derive(Clone, Copy, Default)]
+pub struct Range {
+    pub after: Place,
+    pub until: Place,
+    /// An instant before which the rows must have changed.
+    pub before: Option<i128>,
+}
+
+impl Range {
+    pub fn after(after: Place) -> Range {
+        Range { after, ..Range::default() }
+    }
+}
+
 pub struct Cursor {
+    /// The query for all rows.
+    base: String,
+    /// The names of the columns, for messages.
+    pub names: String,
     dialect: Dialect,
     calendar: Calendar,
     /// The places of the columns in a row.
@@ -58,9 +77,11 @@ pub struct Cursor {
     timestamp_sql: String,
     incrementing_sql: String,
     /// The timestamps are in UTC, and not wall times.
-    is_instant: bool,
+    pub is_instant: bool,
+    /// The timestamps are wall times, and the user has not named their zone.
+    pub has_unknown_zone: bool,
     /// The step of the coarsest timestamp column, in microseconds.
-    step: i128,
+    pub step: i128,
 }
 
 impl Cursor {
@@ -79,7 +100,14 @@ impl Cursor {
             check_not_null(&Vec::from_iter(incrementing.map(|place| &columns[place])))?;
         }
         let (is_instant, step) = clock_of(dialect, &of_time)?;
+        let names: Vec<&str> =
+            timestamps.iter().chain(&incrementing).map(|place| columns[*place].name.as_str()).collect();
         Ok(Cursor {
+            base: settings.base_query(table),
+            names: names.join(", "),
+            has_unknown_zone: settings.uses_timestamp
+                && !is_instant
+                && !settings.config.is_set("db.timezone"),
             dialect,
             calendar: settings.rules.calendar.clone(),
             timestamp_sql: timestamp_sql(dialect, &of_time),
@@ -98,28 +126,108 @@ impl Cursor {
         self.dialect == Dialect::Sqlite && !self.timestamps.is_empty()
     }
 
-    /// The query for the rows after `after` whose timestamp is before the instant `end`.
-    pub fn query(&self, base: &str, after: Place, end: i128) -> String {
-        let (time, id) = (&self.timestamp_sql, &self.incrementing_sql);
+    pub fn incrementing_column<'a>(&self, columns: &'a [Column]) -> Option<&'a Column> {
+        columns.get(self.incrementing?)
+    }
+
+    /// The query for the rows of the range, in their order.
+    pub fn query(&self, range: Range) -> String {
+        self.sorted(range, "")
+    }
+
+    /// The place of the row that has `skipped` rows of the range before it.
+    pub async fn nth(
+        &self,
+        connection: &mut Connection,
+        range: Range,
+        skipped: u64,
+    ) -> Result<Option<Place>> {
+        self.find(connection, &self.query(range), skipped).await
+    }
+
+    /// The same from the end of the range.
+    pub async fn nth_back(
+        &self,
+        connection: &mut Connection,
+        range: Range,
+        skipped: u64,
+    ) -> Result<Option<Place>> {
+        self.find(connection, &self.sorted(range, " DESC"), skipped).await
+    }
+
+    pub async fn count(&self, connection: &mut Connection, range: Range) -> Result<u64> {
+        let query = format!("SELECT count(*) FROM ({}) r", self.filtered(&self.condition(range)));
+        connection.texts(&query).await?.concat().concat().parse().map_err(Error::failed)
+    }
+
+    /// The query for the rows that have no place.
+    pub fn unordered_rows(&self) -> String {
+        let mut conditions: Vec<String> = self.sort_keys().map(|key| format!("{key} IS NULL")).collect();
+        if !self.timestamps.is_empty() {
+            conditions.push(format!("NOT ({})", self.has_valid_time()));
+        }
+        self.filtered(&conditions.join(" OR "))
+    }
+
+    async fn find(&self, connection: &mut Connection, query: &str, skipped: u64) -> Result<Option<Place>> {
+        connection.select(&format!("{query} LIMIT 1 OFFSET {skipped}")).await?;
+        let mut place = None;
+        while let Some(cells) = connection.next_row().await? {
+            place = Some(self.place_of(&cells)?);
+        }
+        Ok(place)
+    }
+
+    fn sort_keys(&self) -> impl Iterator<Item = &String> {
+        [&self.timestamp_sql, &self.incrementing_sql].into_iter().filter(|key| !key.is_empty())
+    }
+
+    fn sorted(&self, range: Range, direction: &str) -> String {
+        let order: Vec<String> = self.sort_keys().map(|key| format!("{key}{direction}")).collect();
+        format!("{} ORDER BY {}", self.filtered(&self.condition(range)), order.join(", "))
+    }
+
+    fn filtered(&self, condition: &str) -> String {
+        if self.adds_column() {
+            return format!("SELECT *, {} FROM ({}\n)\nWHERE {condition}", self.timestamp_sql, self.base);
+        }
+        format!("{}\nWHERE {condition}", self.base)
+    }
+
+    fn condition(&self, Range { after, until, before }: Range) -> String {
+        let time = &self.timestamp_sql;
+        let id = &self.incrementing_sql;
         let later_id =
             after.incrementing.map_or(format!("{id} IS NOT NULL"), |last| format!("{id} > {last}"));
+        let earlier_id = self.incrementing.and(until.incrementing).map(|last| format!("{id} <= {last}"));
         if self.timestamps.is_empty() {
-            return format!("{base}\nWHERE {later_id} ORDER BY {id}");
+            return Vec::from_iter([later_id].into_iter().chain(earlier_id)).join(" AND ");
         }
-        // More rows may still get the timestamp of the current step.
-        let end = self.literal(self.local(end).div_euclid(self.step) * self.step);
-        let later = match (after.timestamp.map(|last| self.literal(last)), self.dialect) {
-            (Some(last), _) if self.incrementing.is_none() => format!("{time} > {last}"),
-            (Some(last), _) => format!("{time} >= {last} AND ({time} > {last} OR {later_id})"),
-            // `-infinity` and MySQL's zero date cannot be an offset.
-            (None, Dialect::Postgres) => format!("{time} > '-infinity'"),
-            (None, Dialect::MySql) => format!("{time} >= TIMESTAMP '0001-01-01 00:00:00'"),
-            (None, Dialect::Sqlite) => format!("{time} IS NOT NULL"),
-        };
-        let base =
-            if self.adds_column() { format!("SELECT *, {time} FROM ({base}\n)") } else { base.to_owned() };
-        let order = if self.incrementing.is_some() { format!("{time}, {id}") } else { time.clone() };
-        format!("{base}\nWHERE {later} AND {time} < {end} ORDER BY {order}")
+        let mut conditions = vec![match after.timestamp.map(|last| self.literal(last)) {
+            Some(last) if self.incrementing.is_none() => format!("{time} > {last}"),
+            Some(last) => format!("{time} >= {last} AND ({time} > {last} OR {later_id})"),
+            None => self.has_valid_time(),
+        }];
+        if let Some(last) = until.timestamp.map(|last| self.literal(last)) {
+            conditions.push(format!("{time} <= {last}"));
+            conditions.extend(earlier_id.map(|earlier_id| format!("({time} < {last} OR {earlier_id})")));
+        }
+        if let Some(end) = before {
+            // More rows may still get the timestamp of the current step.
+            let end = self.literal(self.local(end).div_euclid(self.step) * self.step);
+            conditions.push(format!("{time} < {end}"));
+        }
+        conditions.join(" AND ")
+    }
+
+    /// `-infinity` and MySQL's zero date cannot be an offset.
+    fn has_valid_time(&self) -> String {
+        let time = &self.timestamp_sql;
+        match self.dialect {
+            Dialect::Postgres => format!("{time} > '-infinity'"),
+            Dialect::MySql => format!("{time} >= TIMESTAMP '0001-01-01 00:00:00'"),
+            Dialect::Sqlite => format!("{time} IS NOT NULL"),
+        }
     }
 
     pub fn place_of(&self, cells: &[Cell]) -> Result<Place> {
@@ -223,7 +331,7 @@ fn timestamp_sql(dialect: Dialect, columns: &[&Column]) -> String {
     let names: Vec<String> = columns.iter().map(|column| dialect.name(&column.name)).collect();
     let first = if names.len() > 1 { format!("COALESCE({})", names.join(", ")) } else { names.concat() };
     match dialect {
-        Dialect::Sqlite => format!(
+        Dialect::Sqlite if !columns.is_empty() => format!(
             "CAST(iif(typeof({first}) = 'integer', {first}, round(unixepoch({first}, 'subsec') * 1000)) AS INTEGER)"
         ),
         _ => first,

@@ -1,16 +1,17 @@
 //! Finds the tables that the source reads, and notices when they change.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 use connect_api::{ConnectorContext, Error, Health, Result};
 
 use super::settings::{Settings, matches};
-use crate::database::{Connection, Listed, Purpose, TableName};
+use crate::database::{Connection, Dialect, Listed, Purpose, TableName};
 use crate::keys;
 
+const TABLE_ACCESS_DENIED: &str = "(error 1142)";
 const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 async fn wanted(settings: &Settings) -> Result<Vec<Listed>> {
@@ -69,7 +70,51 @@ pub async fn find(settings: &Settings, health: &Health) -> Result<Vec<String>> {
             )));
         }
     }
+    warn_of_shared_offsets(&all, health);
     Ok(tables.values().map(|name| name.quoted(settings.address.dialect())).collect())
+}
+
+/// An offset's partition has a table's name without quotes, so dots in names can make two of them equal.
+fn warn_of_shared_offsets(tables: &[Listed], health: &Health) {
+    let mut names = BTreeSet::new();
+    match tables.iter().find(|table| !names.insert(table.name.to_string())) {
+        Some(Listed { name, .. }) => {
+            let warning = format!(
+                "Two tables have the full name {name}, so they share an offset and can miss rows after a restart. \
+                 Read them with two connectors."
+            );
+            health.warn("shared offset", warning);
+        }
+        None => health.clear_warning("shared offset"),
+    }
+}
+
+/// MySQL lists only the tables that the user has a permission for. A query tells such a table from a dropped one.
+async fn warn_of_denied_tables(
+    settings: &Settings,
+    before: &[String],
+    now: &[String],
+    health: &Health,
+) -> Result<()> {
+    if settings.address.dialect() != Dialect::MySql {
+        return Ok(());
+    }
+    for table in now {
+        health.clear_warning(table);
+    }
+    let mut connection = Connection::open(&settings.address, Purpose::Read).await?;
+    for table in before.iter().filter(|table| !now.contains(table)) {
+        if let Err(error) = connection.describe(&format!("SELECT * FROM {table}")).await
+            && error.message().ends_with(TABLE_ACCESS_DENIED)
+        {
+            let warning = format!(
+                "The table {table} is no longer read, because the user has lost access. Grant SELECT on it."
+            );
+            health.warn(table, warning);
+        }
+    }
+    connection.close().await;
+    Ok(())
 }
 
 pub async fn watch(
@@ -83,8 +128,11 @@ pub async fn watch(
         match find(&settings, &health).await {
             Ok(tables) if tables == *known.borrow() => {}
             Ok(tables) => {
-                known.replace(tables);
+                let before = known.replace(tables.clone());
                 context.request_task_reconfiguration();
+                if let Err(error) = warn_of_denied_tables(&settings, &before, &tables, &health).await {
+                    tracing::warn!("Cannot check why the list of tables has changed: {error}");
+                }
             }
             Err(error) if error.is_retriable() => {
                 health.retrying(format_args!("Cannot list the tables: {error}"))

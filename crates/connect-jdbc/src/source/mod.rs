@@ -1,6 +1,8 @@
 //! The source that queries tables at intervals, with the keys, records and offsets of Confluent's and Aiven's.
 
+mod audit;
 mod cursor;
+mod delay;
 mod discovery;
 pub(crate) mod keys;
 mod reader;

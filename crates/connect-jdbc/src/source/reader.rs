@@ -6,20 +6,28 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use connect_api::{Health, OffsetReader, Record, Result, Schema, SourcePartition, SourceRecord};
+use connect_api::{Health, Record, Result, Schema, SourceContext, SourcePartition, SourceRecord};
 use tokio::time::Instant;
 
-use super::cursor::{Cursor, Place};
-use super::settings::Settings;
+use super::audit::{Audit, Window};
+use super::cursor::{Cursor, Place, Range};
+use super::delay::{Samples, ZoneLag};
+use super::settings::{Settings, row_limit};
+use crate::calendar::SECOND;
 use crate::database::{Cell, Column, Connection, Dialect, TableName};
+use crate::keys;
 
 /// A poll ends once its rows have this many bytes.
 const BATCH_BYTES: usize = 8 << 20;
-const SECURITY_CHECK_INTERVAL: Duration = Duration::from_secs(60);
+const POLLS_PER_AUDIT: u32 = 10;
+const AUDIT_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 pub struct Reader {
     pub table: Option<TableName>,
     pub due: Instant,
+    /// `the table NAME` or `the query`.
+    subject: String,
+    health: Health,
     topic: Arc<str>,
     partition: SourcePartition,
     /// The offset of the last record that had one, or the place to start at.
@@ -28,7 +36,14 @@ pub struct Reader {
     place: Option<Place>,
     /// The reader starts at the current time, and has not stored that time yet.
     starts_now: bool,
-    next_security_check: Instant,
+    /// Whether the columns held instants when `place` was set.
+    is_instant: bool,
+    /// False while `stored` is only the configured start, before which the user wants no rows.
+    has_offset: bool,
+    samples: Samples,
+    zone_lag: ZoneLag,
+    window: Option<Window>,
+    next_audit: Instant,
 }
 
 /// A query whose rows are being read.
@@ -44,10 +59,10 @@ impl Reader {
     pub async fn new(
         settings: &Settings,
         table: Option<TableName>,
-        offsets: &OffsetReader,
+        context: &SourceContext,
     ) -> Result<Reader> {
         let (config, partitions) = (&settings.config, partitions(table.as_ref()));
-        let offset = offsets.get_all(&partitions).await?.into_iter().flatten().next();
+        let offset = context.offsets.get_all(&partitions).await?.into_iter().flatten().next();
         let initial =
             config.optional_integer("timestamp.initial").or(config.optional_integer("timestamp.initial.ms"));
         let found = offset.as_ref().map(Place::from_offset).transpose()?.unwrap_or_default();
@@ -62,61 +77,104 @@ impl Reader {
                 table.as_ref().map_or("", TableName::table)
             )
             .into(),
+            subject: table.as_ref().map_or("the query".to_owned(), |table| format!("the table {table}")),
+            health: context.health().clone(),
             table,
             due: Instant::now(),
             partition: partitions[0].clone(),
             stored,
             place: None,
-            next_security_check: Instant::now(),
+            is_instant: false,
+            has_offset: if settings.uses_timestamp {
+                found.timestamp.is_some()
+            } else {
+                found.incrementing.is_some()
+            },
+            samples: Samples::default(),
+            zone_lag: ZoneLag::default(),
+            window: (stored == Place::default()).then(Window::default),
+            next_audit: Instant::now(),
             starts_now: settings.uses_timestamp && found.timestamp.is_none() && initial == Some(-1),
         })
     }
 
-    /// The user may mean to read only the visible rows, so hidden ones are no error.
-    pub async fn warn_of_hidden_rows(&mut self, connection: &mut Connection, health: &Health) -> Result<()> {
-        let Some(table) = &self.table else { return Ok(()) };
-        if Instant::now() < self.next_security_check {
-            return Ok(());
+    /// Looks for missed rows, if that is due. Returns whether the connection is still usable.
+    pub async fn audit(&mut self, settings: &Settings, connection: &mut Connection) -> Result<bool> {
+        if Instant::now() < self.next_audit || (settings.is_bulk() && self.table.is_none()) {
+            return Ok(true);
         }
-        let key = format!("row security of {table}");
-        if connection.hides_rows(table).await? {
-            let warning = format!(
-                "Row-level security hides rows of {table} from the user, so they are not read. Give the user \
-                 BYPASSRLS, or a policy with USING (true). To read only the visible rows on purpose, use a query."
-            );
-            health.warn(&key, warning);
-        } else {
-            health.clear_warning(&key);
+        let columns = self.describe(settings, connection).await?;
+        let cursor = self.cursor(settings, &columns)?;
+        let started = Instant::now();
+        let outcome = self.run_checks(settings, connection, cursor, &columns).await;
+        let interval = keys::duration(&settings.config, "poll.interval.ms") * POLLS_PER_AUDIT;
+        // Without an index the checks are slow, and must not take most of the time.
+        self.next_audit =
+            Instant::now() + interval.min(AUDIT_INTERVAL_MAX).max(started.elapsed() * POLLS_PER_AUDIT);
+        let key = format!("audit of {}", self.subject);
+        // The rows may be readable although a check fails, for example at a statement timeout.
+        match &outcome {
+            Ok(()) => self.health.clear_warning(&key),
+            Err(error) => {
+                self.health.warn(&key, format_args!("Cannot check {} for missed rows: {error}", self.subject))
+            }
         }
-        self.next_security_check = Instant::now() + SECURITY_CHECK_INTERVAL;
-        Ok(())
+        Ok(outcome.is_ok())
     }
 
-    /// Starts the query for the rows that are not read yet.
+    async fn run_checks(
+        &mut self,
+        settings: &Settings,
+        connection: &mut Connection,
+        cursor: Option<Cursor>,
+        columns: &[Column],
+    ) -> Result<()> {
+        let table = self.table.as_ref();
+        let mut audit = Audit { health: &self.health, connection, table, subject: &self.subject };
+        audit.check_visibility(columns).await?;
+        let Some(cursor) = cursor else { return Ok(()) };
+        if self.has_offset {
+            let offset = self.place(&cursor);
+            self.window = Some(audit.check_late_rows(&cursor, offset, self.window).await?);
+            if !settings.uses_timestamp {
+                audit.check_counter(&cursor, offset, columns).await?;
+            }
+        }
+        audit.check_unordered_rows(&cursor).await?;
+        audit.check_zone(&cursor).await
+    }
+
+    /// Sets the time of the next round, after one has ended.
+    pub fn schedule(&mut self, settings: &Settings) {
+        let next_poll = Instant::now() + keys::duration(&settings.config, "poll.interval.ms");
+        self.due = self.samples.next_release().map_or(next_poll, |release| release.min(next_poll));
+    }
+
+    /// Starts the query for the rows that are not read yet, unless there are certainly none.
     pub async fn begin(
         &mut self,
         settings: &Settings,
         connection: &mut Connection,
         out: &mut Vec<SourceRecord>,
-    ) -> Result<Round> {
-        let base = match &self.table {
-            Some(table) => format!("SELECT * FROM {}", table.quoted(connection.dialect())),
-            None => settings.query.clone().unwrap_or_default(),
-        };
-        let is_bulk = !settings.uses_timestamp && !settings.uses_incrementing;
+    ) -> Result<Option<Round>> {
         // SQLite tells only in its catalog which columns are required.
-        let needs_columns = !is_bulk || connection.dialect() == Dialect::Sqlite;
-        let known = if needs_columns { self.describe(&base, connection).await? } else { Vec::new() };
-        let cursor = (!is_bulk).then(|| Cursor::new(settings, self.table.as_ref(), &known)).transpose()?;
+        let needs_columns = !settings.is_bulk() || connection.dialect() == Dialect::Sqlite;
+        let known = if needs_columns { self.describe(settings, connection).await? } else { Vec::new() };
+        let cursor = self.cursor(settings, &known)?;
+        let suffix = settings.config.string("query.suffix");
         let query = match &cursor {
             Some(cursor) => {
-                let end = self.end(settings, connection, out).await?;
-                cursor.query(&base, *self.place.get_or_insert(cursor.restored(self.stored)), end)
+                let range = if settings.uses_timestamp {
+                    self.range_of_times(settings, cursor, connection, out).await?
+                } else {
+                    self.range_of_numbers(settings, cursor, connection).await?
+                };
+                let Some(range) = range else { return Ok(None) };
+                query_with_suffix(cursor, connection, range, suffix).await?
             }
-            None => base,
+            None => format!("{}\n{suffix}", settings.base_query(self.table.as_ref())),
         };
-        let mut columns =
-            connection.select(&format!("{query}\n{}", settings.config.string("query.suffix"))).await?;
+        let mut columns = connection.select(&query).await?;
         if cursor.as_ref().is_some_and(Cursor::adds_column) {
             columns.pop();
         }
@@ -127,7 +185,7 @@ impl Reader {
         }
         adjust_nulls(settings, &mut columns, &known);
         let schema = settings.rules.schema(self.table.as_ref().map(TableName::table), &columns)?;
-        Ok(Round { cursor, columns, schema, held: None })
+        Ok(Some(Round { cursor, columns, schema, held: None }))
     }
 
     /// Adds rows to `out` until it is full. Returns whether the round has more.
@@ -150,8 +208,12 @@ impl Reader {
                 .sum::<usize>();
             let place = round.cursor.as_ref().map(|cursor| cursor.place_of(&cells)).transpose()?;
             self.release(round, place, out);
-            let record =
-                Record::new(self.topic.clone(), settings.rules.row(&round.schema, &round.columns, cells)?);
+            let row = settings.rules.row(&round.schema, &round.columns, cells, |column, loss| {
+                let description =
+                    format_args!("{loss} The first was in the column {} of {}.", column.name, self.subject);
+                self.health.count_loss(loss, 1, description);
+            })?;
+            let record = Record::new(self.topic.clone(), row);
             match place {
                 Some(place) => round.held = Some((record, place)),
                 None => out.push(record.into()),
@@ -163,39 +225,108 @@ impl Reader {
     /// Hands out the held row. It moves the offset unless the `next` row has the same place.
     fn release(&mut self, round: &mut Round, next: Option<Place>, out: &mut Vec<SourceRecord>) {
         let (Some((record, place)), Some(cursor)) = (round.held.take(), &round.cursor) else { return };
+        if let Some(window) = &mut self.window {
+            window.rows += 1;
+        }
         if next == Some(place) {
             return out.push(record.into());
         }
-        (self.place, self.stored) = (Some(place), cursor.stored(place));
+        self.place = Some(place);
+        self.stored = cursor.stored(place);
+        self.has_offset = true;
         out.push(record.at(&self.partition, self.stored.to_offset()));
     }
 
-    async fn describe(&self, base: &str, connection: &mut Connection) -> Result<Vec<Column>> {
+    async fn describe(&self, settings: &Settings, connection: &mut Connection) -> Result<Vec<Column>> {
         if let (Some(table), Dialect::Sqlite) = (&self.table, connection.dialect())
             && let Some(table) = connection.table(table).await?
         {
             return Ok(table.columns);
         }
-        connection.describe(base).await
+        connection.describe(&settings.base_query(self.table.as_ref())).await
     }
 
-    /// The instant before which the round's rows must have changed.
-    async fn end(
+    fn cursor(&mut self, settings: &Settings, columns: &[Column]) -> Result<Option<Cursor>> {
+        if settings.is_bulk() {
+            return Ok(None);
+        }
+        let cursor = Cursor::new(settings, self.table.as_ref(), columns)?;
+        // Once the column has got or lost its zone, only the offset's instant still means the same.
+        if self.is_instant != cursor.is_instant && self.has_offset {
+            self.place = None;
+            self.window = None;
+        }
+        self.is_instant = cursor.is_instant;
+        Ok(Some(cursor))
+    }
+
+    fn place(&self, cursor: &Cursor) -> Place {
+        self.place.unwrap_or_else(|| cursor.restored(self.stored))
+    }
+
+    /// The unread rows whose numbers are older than the delay.
+    async fn range_of_numbers(
         &mut self,
         settings: &Settings,
+        cursor: &Cursor,
+        connection: &mut Connection,
+    ) -> Result<Option<Range>> {
+        let unread = Range::after(self.place(cursor));
+        let delay = keys::duration(&settings.config, "timestamp.delay.interval.ms");
+        if delay.is_zero() {
+            return Ok(Some(unread));
+        }
+        if self.samples.is_due(Instant::now()) {
+            let greatest = cursor.nth_back(connection, unread, 0).await?.and_then(|last| last.incrementing);
+            self.samples.add(
+                greatest,
+                Instant::now(),
+                delay,
+                keys::duration(&settings.config, "poll.interval.ms"),
+            );
+        }
+        let until = Place { timestamp: None, incrementing: self.samples.readable(Instant::now()) };
+        Ok((until.incrementing > unread.after.incrementing).then_some(Range { until, ..unread }))
+    }
+
+    /// The unread rows whose timestamps are older than the delay.
+    async fn range_of_times(
+        &mut self,
+        settings: &Settings,
+        cursor: &Cursor,
         connection: &mut Connection,
         out: &mut Vec<SourceRecord>,
-    ) -> Result<i128> {
-        if !settings.uses_timestamp {
-            return Ok(0);
-        }
-        let now = connection.now().await?;
+    ) -> Result<Option<Range>> {
+        let mut now = connection.now().await?;
         if std::mem::take(&mut self.starts_now) {
             self.stored.timestamp = Some(now);
+            self.has_offset = true;
             out.push(SourceRecord::offset_only(&self.partition, self.stored.to_offset()));
         }
-        Ok(now - i128::from(settings.config.integer("timestamp.delay.interval.ms")) * 1000)
+        let unread = Range { before: Some(now), ..Range::after(self.place(cursor)) };
+        let delay = i128::from(settings.config.integer("timestamp.delay.interval.ms")) * 1000;
+        // A column of whole seconds needs the right clock even without a delay, to wait for the end of the second.
+        let needs_clock = delay > 0 || (delay == 0 && cursor.step == SECOND);
+        if needs_clock && cursor.has_unknown_zone && !self.zone_lag.is_zero() {
+            let newest = cursor.nth_back(connection, unread, 0).await?.and_then(|last| last.timestamp);
+            let Some(newest) = newest else { return Ok(None) };
+            now -= self.zone_lag.estimate(newest, now);
+        }
+        Ok(Some(Range { before: Some(now - delay), ..unread }))
     }
+}
+
+/// A limit could end a round among rows with one place, and the next round would skip the rest of them. So the query
+/// ends at the place of the last row within the limit instead.
+async fn query_with_suffix(
+    cursor: &Cursor,
+    connection: &mut Connection,
+    range: Range,
+    suffix: &str,
+) -> Result<String> {
+    let Some(limit) = row_limit(suffix) else { return Ok(format!("{}\n{suffix}", cursor.query(range))) };
+    let until = cursor.nth(connection, range, limit.get() - 1).await?.unwrap_or(range.until);
+    Ok(cursor.query(Range { until, ..range }))
 }
 
 /// The partition to write, and then those of older drivers and connectors, whose offsets count too.

@@ -1,5 +1,7 @@
 //! The source's configuration, checked as a whole.
 
+use std::num::NonZeroU64;
+
 use connect_api::{Config, ConfigError, Regex};
 
 use super::values::{Granularity, NumericMapping, Rules};
@@ -68,6 +70,18 @@ impl Settings {
         Ok(())
     }
 
+    pub fn is_bulk(&self) -> bool {
+        !self.uses_timestamp && !self.uses_incrementing
+    }
+
+    /// The query for all rows of the table, or the user's query.
+    pub fn base_query(&self, table: Option<&TableName>) -> String {
+        match table {
+            Some(table) => format!("SELECT * FROM {}", table.quoted(self.address.dialect())),
+            None => self.query.clone().unwrap_or_default(),
+        }
+    }
+
     /// `None` asks for the column that the database numbers.
     pub fn incrementing_column(&self, table: Option<&TableName>) -> Option<&str> {
         let mapped = mapped(&self.incrementing_columns, table).and_then(<[_]>::first);
@@ -82,6 +96,15 @@ impl Settings {
 /// Whether the pattern matches the table's name, with or without its first parts.
 pub fn matches(pattern: &Regex, table: &TableName) -> bool {
     table.spellings().any(|name| pattern.matches(&name.to_string()).unwrap_or(false))
+}
+
+/// The number of rows, if the suffix of the queries is nothing but a limit.
+pub fn row_limit(suffix: &str) -> Option<NonZeroU64> {
+    let suffix = suffix.trim_end().trim_end_matches(';').to_ascii_lowercase();
+    match suffix.split_whitespace().collect::<Vec<_>>()[..] {
+        ["limit", rows] | ["fetch", "first" | "next", rows, "row" | "rows", "only"] => rows.parse().ok(),
+        _ => None,
+    }
 }
 
 fn mapped<'a>(mapping: &'a [(Regex, Vec<String>)], table: Option<&TableName>) -> Option<&'a [String]> {

@@ -37,7 +37,7 @@ impl SourceTask for Task {
         };
         let mut readers = Vec::new();
         for table in tables {
-            readers.push(Reader::new(&settings, table, &context.offsets).await?);
+            readers.push(Reader::new(&settings, table, &context).await?);
         }
         Ok(Task {
             settings,
@@ -107,17 +107,19 @@ impl Task {
     /// Keeps the connection and the round only if all goes well.
     async fn read(&mut self, mut connection: Connection, records: &mut Vec<SourceRecord>) -> Result<()> {
         let Some(reader) = self.readers.first_mut() else { return Ok(()) };
-        if self.round.is_none() {
-            reader.warn_of_hidden_rows(&mut connection, &self.health).await?;
+        if self.round.is_none() && !reader.audit(&self.settings, &mut connection).await? {
+            connection = open(&self.settings).await?;
         }
-        let mut round = match self.round.take() {
-            Some(round) => round,
+        let round = match self.round.take() {
+            Some(round) => Some(round),
             None => reader.begin(&self.settings, &mut connection, records).await?,
         };
-        if reader.read(&self.settings, &mut round, &mut connection, records).await? {
+        if let Some(mut round) = round
+            && reader.read(&self.settings, &mut round, &mut connection, records).await?
+        {
             self.round = Some(round);
         } else {
-            reader.due = Instant::now() + keys::duration(&self.settings.config, "poll.interval.ms");
+            reader.schedule(&self.settings);
             self.failed_queries = 0;
         }
         self.connection = Some(connection);

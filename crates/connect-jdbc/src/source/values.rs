@@ -1,6 +1,7 @@
 //! Turns a query's columns into a schema, and its cells into values.
 
 use bytes::Bytes;
+use connect_api::exact::is_f64;
 use connect_api::{Decimal, Error, Result, Schema, SchemaBuilder, Str, Struct, Type, Value};
 use connect_db_connections::postgres::{array, bytea};
 
@@ -9,6 +10,20 @@ use crate::database::{Cell, Column, Dialect, Kind};
 
 /// A schema needs a scale, also for a `NUMERIC` that has none.
 const SCALE_OF_UNLIMITED: i32 = 38;
+
+/// How a conversion has changed a value, and the remedy.
+pub type Loss = &'static str;
+
+const CUT_TIMESTAMP: Loss =
+    "Timestamps were cut to milliseconds. Set timestamp.granularity=micros_long to keep them.";
+const CUT_TIME: Loss = "Times of day were cut to milliseconds. Cast them to text in a query or a view.";
+const SKIPPED_TIME: Loss =
+    "Timestamps were moved forward, because the clock of db.timezone skips them. Check that key.";
+const ZERO_DATE: Loss = "Zero dates became null. To keep them, cast them to text in a query or a view.";
+const ROUNDED: Loss =
+    "Numbers were rounded to 64-bit floats. Set numeric.mapping=none, or cast them to a decimal.";
+const MISTYPED: Loss =
+    "Values were changed, because they are not valid for their column's type. Correct the rows.";
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum NumericMapping {
@@ -44,10 +59,16 @@ impl Rules {
         Ok(row.build())
     }
 
-    pub fn row(&self, schema: &Schema, columns: &[Column], cells: Vec<Cell>) -> Result<Struct> {
+    pub fn row(
+        &self,
+        schema: &Schema,
+        columns: &[Column],
+        cells: Vec<Cell>,
+        mut on_loss: impl FnMut(&Column, Loss),
+    ) -> Result<Struct> {
         let mut values = Vec::with_capacity(columns.len());
         for ((column, field), cell) in columns.iter().zip(schema.fields()).zip(cells) {
-            let value = self.value(cell, &column.kind, &field.schema);
+            let value = self.value(cell, &column.kind, &field.schema, &mut |loss| on_loss(column, loss));
             values.push(value.filter(|value| column.is_nullable || !value.is_null()).ok_or_else(|| {
                 Error::failed(format_args!(
                     "the column {} ({}) has a value that does not fit {}. Correct the row, or cast the column to text \
@@ -99,14 +120,26 @@ impl Rules {
     }
 
     /// `None` if the cell does not fit the schema.
-    fn value(&self, cell: Cell, kind: &Kind, schema: &Schema) -> Option<Value> {
+    fn value(
+        &self,
+        cell: Cell,
+        kind: &Kind,
+        schema: &Schema,
+        on_loss: &mut impl FnMut(Loss),
+    ) -> Option<Value> {
         Some(match (kind, schema.kind(), cell) {
             (_, _, Cell::Null) => Value::Null,
-            (Kind::Date, _, cell) => self.date(&cell)?,
-            (Kind::Time, _, cell) => self.time(&cell)?,
-            (Kind::Timestamp { is_instant, .. }, _, cell) => self.timestamp(&cell, *is_instant)?,
-            (Kind::Array(item), _, cell) => self.array(cell.as_str()?, item, schema.value_schema()?)?,
-            (Kind::Money, _, cell) => Value::Float64(money(cell.as_str()?)?),
+            (Kind::Date | Kind::Timestamp { .. }, _, Cell::Bytes(text)) if text.starts_with(b"0-0-0 ") => {
+                on_loss(ZERO_DATE);
+                Value::Null
+            }
+            (Kind::Date, _, cell) => self.date(&cell, on_loss)?,
+            (Kind::Time, _, cell) => self.time(&cell, on_loss)?,
+            (Kind::Timestamp { is_instant, .. }, _, cell) => self.timestamp(&cell, *is_instant, on_loss)?,
+            (Kind::Array(item), _, cell) => {
+                self.array(cell.as_str()?, item, schema.value_schema()?, on_loss)?
+            }
+            (Kind::Money, _, cell) => float(&money(cell.as_str()?), on_loss)?,
             (Kind::Bits(_), Type::Int8, Cell::Bytes(bit)) => Value::Int8((bit.first()? & 1) as i8),
             (Kind::Decimal(_) | Kind::Integer { .. }, Type::Bytes, cell) => {
                 exact(cell, schema.scale().ok()?)?
@@ -115,9 +148,20 @@ impl Rules {
                 Bytes::from(bytea(cell.as_str()?)?).into()
             }
             (_, Type::Bytes, Cell::Bytes(bytes)) => Value::Bytes(bytes),
-            (_, Type::String, Cell::Bytes(bytes)) => Value::String(Str::from_bytes(bytes)),
+            (_, Type::String, Cell::Bytes(bytes)) => {
+                // The other databases send only valid text.
+                if self.dialect == Dialect::Sqlite && str::from_utf8(&bytes).is_err() {
+                    on_loss(MISTYPED);
+                }
+                Value::String(Str::from_bytes(bytes))
+            }
             (_, Type::String, cell) => cell.into_text().into(),
-            (_, Type::Boolean, Cell::Integer(number)) => Value::Boolean(number != 0),
+            (_, Type::Boolean, Cell::Integer(number)) => {
+                if !(0..=1).contains(&number) {
+                    on_loss(MISTYPED);
+                }
+                Value::Boolean(number != 0)
+            }
             (_, Type::Boolean, cell) => Value::Boolean(truth(cell.as_str()?)?),
             (_, Type::Int8, cell) => Value::Int8(cell.as_i64()?.try_into().ok()?),
             (_, Type::Int16, cell) => Value::Int16(cell.as_i64()?.try_into().ok()?),
@@ -126,32 +170,39 @@ impl Rules {
             (_, Type::Float32, Cell::Real(number)) => Value::Float32(number as f32),
             (_, Type::Float32, cell) => Value::Float32(cell.as_str()?.parse().ok()?),
             (_, Type::Float64, Cell::Real(number)) => Value::Float64(number),
-            (_, Type::Float64, cell) => Value::Float64(cell.into_text().parse().ok()?),
+            (Kind::Float64, _, cell @ Cell::Bytes(_)) => Value::Float64(cell.into_text().parse().ok()?),
+            (_, Type::Float64, cell) => float(&cell.into_text(), on_loss)?,
             _ => return None,
         })
     }
 
     /// SQLite's JDBC driver stores dates and times as milliseconds.
-    fn date(&self, cell: &Cell) -> Option<Value> {
+    fn date(&self, cell: &Cell, on_loss: &mut impl FnMut(Loss)) -> Option<Value> {
         let micros = match (cell, cell.as_str()) {
             (Cell::Integer(millis), _) => i128::from(*millis) * 1000,
             (_, Some("infinity")) => return Some(Value::Date(i32::MAX)),
             (_, Some("-infinity")) => return Some(Value::Date(i32::MIN)),
             (_, text) => self.calendar.parse(text?)?.micros,
         };
+        if micros % DAY != 0 {
+            on_loss(MISTYPED);
+        }
         micros.div_euclid(DAY).try_into().ok().map(Value::Date)
     }
 
-    fn time(&self, cell: &Cell) -> Option<Value> {
+    fn time(&self, cell: &Cell, on_loss: &mut impl FnMut(Loss)) -> Option<Value> {
         let micros = match cell {
             Cell::Integer(millis) => i128::from(*millis) * 1000,
             _ => calendar::parse_time(cell.as_str()?)?.micros,
         };
         let micros = Some(micros).filter(|micros| (0..=DAY).contains(micros))?;
+        if micros % 1000 != 0 {
+            on_loss(CUT_TIME);
+        }
         Some(Value::Time((self.calendar.shift_time(micros, -1) / 1000) as i32))
     }
 
-    fn timestamp(&self, cell: &Cell, is_instant: bool) -> Option<Value> {
+    fn timestamp(&self, cell: &Cell, is_instant: bool, on_loss: &mut impl FnMut(Loss)) -> Option<Value> {
         let instant = match (cell, cell.as_str()) {
             (Cell::Integer(millis), _) => i128::from(*millis) * 1000,
             (_, Some(text @ ("infinity" | "-infinity"))) => {
@@ -164,11 +215,22 @@ impl Rules {
             }
             (_, text) => match self.calendar.parse(text?)? {
                 written if is_instant => written.micros - written.offset.unwrap_or(0),
-                written => self.calendar.instant_of(written),
+                written => {
+                    let instant = self.calendar.instant_of(written);
+                    if written.offset.is_none() && self.calendar.wall(instant) != written.micros {
+                        on_loss(SKIPPED_TIME);
+                    }
+                    instant
+                }
             },
         };
         Some(match self.granularity {
-            Granularity::Logical => Value::Timestamp(instant.div_euclid(1000).try_into().ok()?),
+            Granularity::Logical => {
+                if instant % 1000 != 0 {
+                    on_loss(CUT_TIMESTAMP);
+                }
+                Value::Timestamp(instant.div_euclid(1000).try_into().ok()?)
+            }
             Granularity::Long { per_micro } => Value::Int64((instant * per_micro).try_into().ok()?),
             Granularity::Digits { per_micro } => (instant * per_micro).to_string().into(),
             Granularity::Iso { has_nanos } => {
@@ -179,10 +241,16 @@ impl Rules {
     }
 
     /// A schema cannot describe an array whose number of dimensions differs from row to row.
-    fn array(&self, text: &str, kind: &Kind, schema: &Schema) -> Option<Value> {
+    fn array(
+        &self,
+        text: &str,
+        kind: &Kind,
+        schema: &Schema,
+        on_loss: &mut impl FnMut(Loss),
+    ) -> Option<Value> {
         let item = |element| match element {
             array::Element::Null => Some(Value::Null),
-            array::Element::Text(text) => self.value(Cell::Bytes(text.into()), kind, schema),
+            array::Element::Text(text) => self.value(Cell::Bytes(text.into()), kind, schema, on_loss),
             array::Element::Array(_) => None,
         };
         array::parse(text, b',').ok()?.into_iter().map(item).collect::<Option<_>>().map(Value::Array)
@@ -216,11 +284,19 @@ fn exact(cell: Cell, scale: i32) -> Option<Value> {
     Some(if number.scale() == scale { number } else { number.with_scale(scale).ok()? }.into())
 }
 
+fn float(text: &str, on_loss: &mut impl FnMut(Loss)) -> Option<Value> {
+    let number = text.parse().ok()?;
+    if !is_f64(text) && !["NaN", "Infinity", "-Infinity"].contains(&text) {
+        on_loss(ROUNDED);
+    }
+    Some(Value::Float64(number))
+}
+
 /// Reads `-$1,234.50` or `($1,234.50)`, with the separators of any locale that has two digits after the point.
-fn money(text: &str) -> Option<f64> {
+fn money(text: &str) -> String {
     let digits: String = text.chars().filter(char::is_ascii_digit).collect();
     let last_group =
         text.rsplit_once(['.', ',']).map_or(0, |(_, end)| end.bytes().filter(u8::is_ascii_digit).count());
     let sign = if text.contains(['-', '(']) { "-" } else { "" };
-    format!("{sign}{digits}e-{}", if last_group == 2 { 2 } else { 0 }).parse().ok()
+    format!("{sign}{digits}e-{}", if last_group == 2 { 2 } else { 0 })
 }

@@ -1,7 +1,11 @@
 //! The source's modes, offsets and checks.
 
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
 use connect_api::testing::{SourceTest, run};
 use connect_api::{Record, Result, SourceOffset, SourcePartition, Value};
+use testkit::fuzzing::{each_seed, pick};
 
 use super::File;
 use crate::source::ConfluentSource;
@@ -130,6 +134,118 @@ fn text_in_a_boolean_column_is_read_in_any_case_or_refused() -> Result<()> {
             assert_eq!(record.value.value.as_struct().unwrap().values(), [Value::Boolean(truth)]);
         }
         assert!(source.take(1).await.unwrap_err().message().contains("the column b"));
+        Ok(())
+    })
+}
+
+/// Polls until there is a warning, and returns all of them.
+async fn warnings(source: &mut SourceTest) -> Result<String> {
+    let deadline = Instant::now() + Duration::from_secs(30);
+    while source.warnings().is_empty() && Instant::now() < deadline {
+        source.poll().await?;
+    }
+    Ok(source.warnings().join("\n"))
+}
+
+#[test]
+fn no_limit_batch_or_restart_splits_equal_values_or_causes_a_warning() {
+    each_seed(12, |random| {
+        let rows: Vec<String> =
+            (0..20).map(|id| format!("({id}, {}, {})", random.below(4), random.below(4))).collect();
+        let table = "CREATE TABLE t (id INTEGER, n INTEGER NOT NULL, at TIMESTAMP NOT NULL)";
+        let file = File::new(&format!("{table}; INSERT INTO t VALUES {}", rows.join(",")));
+        let mode = *pick(&["timestamp", "incrementing", "timestamp+incrementing"], random);
+        let suffix = *pick(&["LIMIT 1", " limit  3; ", "FETCH FIRST 4 ROWS ONLY"], random);
+        let delay = *pick(&["0", "5"], random);
+        let config = [
+            ("query.suffix", suffix),
+            ("incrementing.column.name", "n"),
+            ("timestamp.delay.interval.ms", delay),
+        ];
+        run(async {
+            let mut source = start(&file, mode, &config).await.unwrap();
+            let mut seen = BTreeSet::new();
+            while seen.len() < rows.len() {
+                seen.extend(ids(source.take(1).await.unwrap()));
+                assert_eq!(source.warnings(), [""; 0]);
+                if random.one_in(8) {
+                    source.restart().await.unwrap();
+                }
+            }
+        });
+    });
+}
+
+#[test]
+fn a_number_is_read_only_after_the_delay_and_before_the_next_poll() -> Result<()> {
+    let file = File::new(TABLE);
+    let config = [("timestamp.delay.interval.ms", "300"), ("poll.interval.ms", "999999")];
+    run(async {
+        let mut source = start(&file, "incrementing", &config).await?;
+        let started = Instant::now();
+        source.take(1).await?;
+        assert!(started.elapsed() >= Duration::from_millis(300));
+        Ok(())
+    })
+}
+
+#[test]
+fn rows_behind_a_stored_offset_are_reported_in_a_large_table() -> Result<()> {
+    let file = File::new(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY);
+         WITH n (id) AS (SELECT 2 UNION ALL SELECT id + 2 FROM n LIMIT 11000) INSERT INTO t SELECT * FROM n",
+    );
+    run(async {
+        let mut source = start(&file, "incrementing", &[("incrementing.initial", "21998")]).await?;
+        source.take(1).await?;
+        source.restart().await?;
+        source.poll().await?;
+        assert_eq!(source.warnings(), [""; 0]);
+        file.connection.execute_batch("INSERT INTO t VALUES (21001), (21003), (22001)").unwrap();
+        assert!(warnings(&mut source).await?.contains("behind the offset in id: at least 2."));
+        Ok(())
+    })
+}
+
+#[test]
+fn deleting_the_newest_row_is_a_gap_only_if_its_number_comes_again() -> Result<()> {
+    run(async {
+        for (key, count) in [("PRIMARY KEY", 1), ("PRIMARY KEY AUTOINCREMENT", 0)] {
+            let file = File::new(&TABLE.replace("PRIMARY KEY", key));
+            let mut source = start(&file, "incrementing", &[]).await?;
+            source.take(5).await?;
+            file.connection.execute_batch("DELETE FROM t WHERE id = 5").unwrap();
+            source.restart().await?;
+            source.poll().await?;
+            assert_eq!(source.warnings().len(), count, "{:?}", source.warnings());
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn only_changed_values_are_counted() -> Result<()> {
+    let cases = [
+        ("TIMESTAMP", "'2020-01-01 10:00:00.123'", "'2020-01-01 10:00:00.1234'", "Timestamps were cut"),
+        ("TIME", "'10:00:00.123'", "'10:00:00.1234'", "Times of day were cut"),
+        ("NUMERIC(18, 1)", "12", "9007199254740993", "rounded"),
+        ("DATE", "'2020-01-01'", "'2020-01-01 10:00'", "not valid"),
+        ("BOOLEAN", "1", "2", "not valid"),
+        ("TEXT", "'é'", "x'e9'", "not valid"),
+    ];
+    run(async {
+        for (kind, kept, changed, words) in cases {
+            let file = File::new(&format!(
+                "CREATE TABLE t (id INTEGER PRIMARY KEY, v {kind}); INSERT INTO t (v) VALUES ({kept}), ({changed}), ({changed})"
+            ));
+            let mut source = start(&file, "incrementing", &[("numeric.mapping", "best_fit")]).await?;
+            source.take(3).await?;
+            let warning = source.warnings().concat();
+            assert!(
+                warning.contains(words) && warning.contains("column v") && warning.ends_with(" 2."),
+                "{warning}"
+            );
+        }
         Ok(())
     })
 }
