@@ -54,8 +54,8 @@ class Mosquitto(Service):
         return {"mqtt.server.uri": uri, "mqtt.username": self.login, "mqtt.password": self.password}
 
     @contextlib.contextmanager
-    def client(self) -> Iterator[Client]:
-        client = Client(CallbackAPIVersion.VERSION2, reconnect_on_failure=False)
+    def client(self, client_id: str = "") -> Iterator[Client]:
+        client = Client(CallbackAPIVersion.VERSION2, client_id, reconnect_on_failure=False)
         client.username_pw_set(self.login, self.password)
         client.connect("127.0.0.1", self.port)
         client.loop_start()

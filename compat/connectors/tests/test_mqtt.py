@@ -141,3 +141,64 @@ def test_a_value_that_is_not_bytes_becomes_a_dead_letter(worker, kafka, mosquitt
 def test_the_connection_test_checks_the_password(worker, mosquitto, name):
     assert not worker.connection_failure(source(mosquitto, name))
     assert "mqtt.password" in worker.connection_failure(sink(mosquitto, name, {"mqtt.password": "wrong-one"}))
+
+
+def stored_filters(worker, name):
+    offsets = worker.ask("GET", f"/connectors/{name}/offsets")["offsets"]
+    return [it["offset"]["topics"] for it in sorted(offsets, key=lambda it: it["partition"]["client.id"])]
+
+
+def stop(worker, name):
+    worker.ask("PUT", f"/connectors/{name}/stop")
+    until("the stop", lambda: len(worker.jobs(name)) == 1)
+
+
+@pytest.mark.parametrize("grows_again", [False, pytest.param(True, marks=pytest.mark.full)])
+def test_the_sessions_of_removed_tasks_are_drained(worker, kafka, mosquitto, name, grows_again):
+    filters = f"{name}/a,{name}/b,$share/g/{name}/c"
+    config = source(mosquitto, name, {"mqtt.topics": filters})
+    worker.put(name, config | {"tasks.max": 3})
+    until("the subscriptions", lambda: len(stored_filters(worker, name)) == 3)
+    stop(worker, name)
+    payloads = [b"%d" % number for number in range(160)]
+    mosquitto.publish(f"{name}/b", payloads[:50])
+    mosquitto.publish(f"{name}/c", payloads[50:150])
+    worker.put(name, config)
+    worker.ask("PUT", f"/connectors/{name}/resume")
+    until("the handover", lambda: stored_filters(worker, name) == [filters, "", ""], 30)
+    mosquitto.publish(f"{name}/c", payloads[150:])
+    assert sorted(record.value() for record in kafka.records(name, 160)) == sorted(payloads)
+    if grows_again:
+        until("the deletion", lambda: str(worker.ask("GET", f"/connectors/{name}/offsets")).count("clean") == 2)
+        assert f"as barnabas-{name}-2 (p2, c1" in mosquitto.log()
+        worker.put(name, config | {"tasks.max": 3})
+        until("the new sessions", lambda: all(stored_filters(worker, name)))
+    assert not any(job.get("warnings") for job in worker.jobs(name))
+
+
+@pytest.mark.full
+def test_a_filter_stays_until_its_new_task_has_subscribed(worker, kafka, folder, name):
+    server = Mosquitto(folder)
+    plain = (folder / "mosquitto.conf").read_text()
+    (folder / "mosquitto.conf").write_text(plain + f"clientid_prefixes barnabas-{name}-0\n")
+    with server:
+        config = source(server, name, {"mqtt.topics": f"{name}/a,{name}/b"})
+        subscribe(worker, server, name, config)
+        until("the offset", lambda: stored_filters(worker, name))
+        subscribe(worker, server, name, config | {"tasks.max": 2})
+        worker.failure(name)
+        with server.client(f"barnabas-{name}-0-publisher") as client:
+            client.publish(f"{name}/b", b"1", 1).wait_for_publish(20)
+        kafka.records(name, 1, seconds=20)
+        server.save()
+        server.kill()
+        (folder / "mosquitto.conf").write_text(plain)
+        server.start()
+        until("the handover", lambda: stored_filters(worker, name) == [f"{name}/a", f"{name}/b"])
+
+
+@pytest.mark.full
+def test_two_sources_with_one_client_id_are_told(worker, mosquitto, name):
+    for connector in [name, f"{name}-other"]:
+        worker.put(connector, source(mosquitto, connector, {"mqtt.client.id": name}))
+    worker.warning(name, "keeps closing the connections")

@@ -3,6 +3,7 @@
 pub(crate) mod session;
 pub(crate) mod sink;
 pub(crate) mod source;
+mod subscription;
 
 pub use sink::MqttSink;
 pub use source::MqttSource;

@@ -87,6 +87,13 @@ pub async fn test(config: &Config) -> Result<String> {
     Ok("The MQTT server accepts the connection.".to_owned())
 }
 
+pub fn client_id(config: &Config, connector: &str, task: u32) -> String {
+    match config.string("mqtt.client.id") {
+        "" => format!("barnabas-{connector}-{task}"),
+        prefix => format!("{prefix}-{task}"),
+    }
+}
+
 /// How a task connects.
 pub struct Options {
     pub qos: QoS,
@@ -111,10 +118,7 @@ impl Options {
         if let Some(name) = ["mqtt.client.id", "mqtt.username", "mqtt.password"].into_iter().find(is_long) {
             return Err(Error::config(format_args!("{name} is too long for MQTT.")));
         }
-        let mut greeting = Connect::new(match config.string("mqtt.client.id") {
-            "" => format!("barnabas-{connector}-{task}"),
-            prefix => format!("{prefix}-{task}"),
-        });
+        let mut greeting = Connect::new(client_id(config, connector, task));
         greeting.keep_alive = config.integer("mqtt.keepalive.interval.seconds") as u16;
         if !config.string("mqtt.username").is_empty() {
             greeting.set_login(config.string("mqtt.username"), config.string("mqtt.password"));
@@ -207,10 +211,19 @@ impl Session {
         }
     }
 
+    /// Returns the number of the ping.
+    pub fn ping(&self) -> u64 {
+        self.wire.ping()
+    }
+
+    pub fn has_responded(&self, ping: u64) -> bool {
+        self.pongs >= ping
+    }
+
     /// Waits until the server has read everything that was sent. It drops other packets.
     pub async fn synchronize(&mut self) -> Result<()> {
-        let pings = self.wire.ping();
-        while self.pongs < pings {
+        let ping = self.ping();
+        while !self.has_responded(ping) {
             self.next().await?;
         }
         Ok(())

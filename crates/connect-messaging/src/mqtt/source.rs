@@ -1,27 +1,28 @@
-//! Subscribes to MQTT topics. The task sends a message's PUBACK or PUBREC only after Kafka has its record, so a server
-//! that keeps the session sends everything else again after a crash.
+//! The MQTT source. Each task has a session on the server, which outlives a change of the configuration.
+//!
+//! So that such a change loses nothing, a session keeps a filter until the filter's new task has subscribed, and the
+//! first task empties and deletes the sessions of removed tasks.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use connect_api::{
-    Acknowledgement, Config, ConfigDef, ConfigError, Error, Health, JsonMap, Key, Properties, Record, Result,
-    SourceConnector, SourceContext, SourceOffset, SourcePartition, SourceRecord, SourceTask,
+    Acknowledgement, Config, ConfigDef, ConfigError, Health, Key, Properties, Result, SourceConnector,
+    SourceContext, SourcePartition, SourceRecord, SourceTask,
 };
-use rumqttc::{
-    Packet, PubAck, PubComp, PubRec, Publish, QoS, SubAck, Subscribe, SubscribeFilter, SubscribeReasonCode,
-    Unsubscribe,
-};
-use tokio::time::{Instant, timeout_at};
+use tokio::time::Instant;
 
-use super::session::{self, Options, STRING_BYTES_MAX, Session};
+use super::session::{self, Options, STRING_BYTES_MAX};
+use super::subscription::{LOSSLESS_KEYS, Subscription, is_persistent, partition, stored_filters};
 use crate::keys;
-use crate::receipts::{Receipts, SEQUENCE};
-use crate::wire::BATCH_BYTES_MAX;
 
-/// The member of an offset that says that its session has ended with its connection.
-const CLEAN: &str = "clean";
-const LOSSLESS_KEYS: &str = "To lose none, set mqtt.clean.session.enabled=false and mqtt.qos=1.";
+/// In a task's configuration: the `mqtt.topics` of all tasks, as a JSON array. Older releases did not set it.
+const ASSIGNMENTS: &str = "task.assignments";
+const TASKS_PER_LOOKUP: u32 = 32;
+const HANDOVER_INTERVAL: Duration = Duration::from_secs(1);
+const RETIRED_BACKOFF: Duration = Duration::from_secs(10);
+/// How long a poll waits for the task's own session while other sessions may have messages.
+const SHARED_WAIT: Duration = Duration::from_millis(10);
 
 /// Writes MQTT messages to a topic.
 #[derive(Default)]
@@ -69,7 +70,13 @@ impl SourceConnector for MqttSource {
     }
 
     async fn task_configs(&mut self, config: &Config, tasks_max: usize) -> Result<Vec<Properties>> {
-        Ok(keys::divide(config, "mqtt.topics", tasks_max, |filter| filter.starts_with("$share/")))
+        let mut tasks =
+            keys::divide(config, "mqtt.topics", tasks_max, |filter| filter.starts_with("$share/"));
+        let assignments: serde_json::Value = tasks.iter().map(|task| task["mqtt.topics"].as_str()).collect();
+        for task in &mut tasks {
+            task.insert(ASSIGNMENTS.to_owned(), assignments.to_string());
+        }
+        Ok(tasks)
     }
 }
 
@@ -92,207 +99,146 @@ pub fn own_keys() -> ConfigDef {
 }
 
 pub struct Subscriber {
-    options: Options,
-    session: Option<Session>,
-    filters: Vec<String>,
-    /// The filters of the task's last configuration that are gone. A kept session still has them.
-    old_filters: Vec<String>,
-    /// When the SUBACK is overdue. `None` after it has come.
-    subscribed_by: Option<Instant>,
-    receipts: Receipts<(QoS, u16)>,
-    topic: Arc<str>,
-    partition: SourcePartition,
-    /// Names the filters, so that the next configuration can end their subscriptions.
-    offset: SourceOffset,
-    batch_size: usize,
-    earlier: Earlier,
-    health: Health,
+    own: Subscription,
+    /// The sessions of tasks that no longer exist. Only the first task has any.
+    retired: Vec<Retired>,
+    /// The partition of the task that each filter of the connector belongs to.
+    owners: BTreeMap<String, SourcePartition>,
+    handover_at: Instant,
+    context: SourceContext,
 }
 
-/// The session of the client id's last subscription.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Earlier {
-    None,
-    Clean,
-    Kept,
+struct Retired {
+    subscription: Subscription,
+    retry_at: Instant,
 }
 
 impl SourceTask for Subscriber {
     const WANTS_ACKNOWLEDGEMENTS: bool = true;
 
     async fn start(config: Config, context: SourceContext) -> Result<Subscriber> {
-        let mut options = Options::new(&config, &context.connector, context.task)?;
-        options.greeting.clean_session = config.boolean("mqtt.clean.session.enabled");
-        let filters = config.list("mqtt.topics").to_vec();
-        let partition = SourcePartition::new([("client.id", options.greeting.client_id.as_str())]);
-        let stored = context.offsets.get(&partition).await?;
-        let earlier = match &stored {
-            None => Earlier::None,
-            Some(offset) if offset.get(CLEAN).is_some() => Earlier::Clean,
-            Some(_) => Earlier::Kept,
-        };
-        let mut offset = JsonMap::from_iter([("topics".to_owned(), filters.join(",").into())]);
-        if options.greeting.clean_session {
-            offset.insert(CLEAN.to_owned(), true.into());
+        let assignments =
+            config.originals().get(ASSIGNMENTS).and_then(|text| serde_json::from_str(text).ok());
+        let assignments: Vec<String> = assignments.unwrap_or_default();
+        let mut owners = BTreeMap::new();
+        for (task, filters) in (0..).zip(&assignments) {
+            for filter in filters.split_terminator(',') {
+                owners.entry(filter.to_owned()).or_insert_with(|| partition(&config, &context, task));
+            }
         }
-        let stored = stored.and_then(|offset| offset.get("topics"));
-        let stored = stored.as_ref().and_then(|topics| topics.as_str()).unwrap_or_default();
-        let mut old_filters: BTreeSet<&str> = stored.split_terminator(',').collect();
-        old_filters.retain(|old| !filters.iter().any(|filter| filter == old));
-        let mut task = Subscriber {
-            options,
-            session: None,
-            old_filters: old_filters.into_iter().map(str::to_owned).collect(),
-            subscribed_by: None,
-            receipts: Receipts::new(),
-            topic: config.string("kafka.topic").into(),
-            partition,
-            offset: offset.into(),
-            filters,
-            batch_size: config.integer("records.buffer.queue.max.batch.size") as usize,
-            earlier,
-            health: context.health().clone(),
-        };
-        keys::show(task.options.tls_warnings(), &task.health);
-        task.session = Some(task.subscribe().await?);
-        Ok(task)
+        let mut retired = Vec::new();
+        if context.task == 0 && !assignments.is_empty() {
+            retired = find_retired(&config, &context, assignments.len() as u32).await?;
+        }
+        let stored = context.offsets.get(&partition(&config, &context, context.task)).await?;
+        let mut own = Subscription::new(&config, &context, context.task, stored.as_ref())?;
+        own.release(|filter| !owners.contains_key(filter))?;
+        own.connect().await?;
+        Ok(Subscriber { own, retired, owners, handover_at: Instant::now(), context })
     }
 
     async fn poll(&mut self) -> Result<Vec<SourceRecord>> {
-        let outcome = self.read().await;
-        self.options.outage.judge(outcome)
+        self.hand_over().await?;
+        let wait_max = if self.retired.is_empty() { Duration::MAX } else { SHARED_WAIT };
+        let mut batch = self.own.read(wait_max).await?;
+        for retired in &mut self.retired {
+            batch.extend(retired.drain(self.context.health()).await);
+        }
+        self.retired.retain(|retired| !retired.subscription.is_deleted);
+        Ok(batch)
     }
 
     fn acknowledged(&mut self, acknowledgement: Acknowledgement<'_>) {
-        self.receipts.settle(acknowledgement);
-        while let (Some((qos, pkid)), Some(session)) = (self.receipts.pop(), &self.session) {
-            let _ = session.send(&match qos {
-                QoS::ExactlyOnce => Packet::PubRec(PubRec { pkid }),
-                _ => Packet::PubAck(PubAck { pkid }),
-            });
+        let Some(position) = acknowledgement.position else { return };
+        if let Some(receiver) =
+            self.subscriptions().find(|candidate| candidate.partition == position.partition)
+        {
+            receiver.acknowledge(acknowledgement);
         }
     }
 
     async fn stop(&mut self) {
-        if let Some(session) = self.session.take() {
-            session.close().await;
+        for subscription in self.subscriptions() {
+            subscription.close().await;
         }
     }
 }
 
 impl Subscriber {
-    /// It does not wait for the SUBACK, because a kept session's messages come first.
-    async fn subscribe(&mut self) -> Result<Session> {
-        let session = self.options.connect().await?;
-        self.check_session(&session);
-        if !self.old_filters.is_empty() {
-            session.send(&Packet::Unsubscribe(Unsubscribe { pkid: 1, topics: self.old_filters.clone() }))?;
-        }
-        let filters = self.filters.iter().map(|path| SubscribeFilter::new(path.clone(), self.options.qos));
-        session.send(&Packet::Subscribe(Subscribe { pkid: 2, filters: filters.collect() }))?;
-        self.subscribed_by = Some(Instant::now() + self.options.answer_time_max);
-        self.receipts.forget();
-        Ok(session)
+    fn subscriptions(&mut self) -> impl Iterator<Item = &mut Subscription> {
+        let retired = self.retired.iter_mut().map(|retired| &mut retired.subscription);
+        std::iter::once(&mut self.own).chain(retired)
     }
 
-    /// The messages are gone by now, and a task that failed would lose the next ones too. So it only warns.
-    fn check_session(&self, session: &Session) {
-        let keeps_messages = !self.options.greeting.clean_session && self.options.qos != QoS::AtMostOnce;
-        let advice = match self.earlier {
-            Earlier::None => return,
-            _ if !keeps_messages => LOSSLESS_KEYS,
-            Earlier::Kept if !session.is_resumed => {
-                "The server has lost the session. Make it store sessions on disk, and keep them for longer than an outage."
+    /// Ends the subscriptions that their new tasks have taken over. Another task tells that only by its stored offset.
+    async fn hand_over(&mut self) -> Result<()> {
+        if !self.own.is_subscribed() || Instant::now() < self.handover_at {
+            return Ok(());
+        }
+        self.handover_at = Instant::now() + HANDOVER_INTERVAL;
+        let mut awaited = Vec::new();
+        let mut owners = Vec::new();
+        let leaving: Vec<String> = self.subscriptions().flat_map(|session| session.leaving.clone()).collect();
+        for filter in leaving {
+            if let Some(owner) = self.owners.get(&filter).filter(|owner| **owner != self.own.partition) {
+                owners.push(owner.clone());
+                awaited.push(filter);
             }
-            _ => return,
-        };
-        let client = &self.options.greeting.client_id;
-        let text = format_args!(
-            "The MQTT messages that were published while {client} was disconnected are lost. {advice}"
-        );
-        self.health.warn("session", text);
-    }
-
-    /// The session stays in the task, because a stop drops this future and then acknowledges the last records.
-    async fn read(&mut self) -> Result<Vec<SourceRecord>> {
-        if self.session.is_none() {
-            self.session = Some(self.subscribe().await?);
         }
-        let mut batch = Vec::new();
-        match self.fill(&mut batch).await.inspect_err(|_| self.session = None) {
-            Ok(()) => {}
-            // The server may not send these messages again.
-            Err(error) if error.is_retriable() && !batch.is_empty() => {}
-            Err(error) => return Err(error.context("Cannot read from MQTT")),
-        }
-        Ok(batch)
-    }
-
-    /// Waits for a message, and then takes those that have arrived.
-    async fn fill(&mut self, batch: &mut Vec<SourceRecord>) -> Result<()> {
-        let (mut until, mut bytes) = (Instant::now() + self.receipts.poll_time(), 0);
-        while batch.len() < self.batch_size && bytes < BATCH_BYTES_MAX {
-            let Some(session) = &mut self.session else { break };
-            let Ok(packet) = timeout_at(until, session.next()).await else { break };
-            match packet? {
-                Packet::Publish(message) => {
-                    bytes += message.payload.len();
-                    batch.extend(self.record(message));
-                    until = until.min(Instant::now());
+        let mut kept = BTreeSet::new();
+        if !awaited.is_empty() {
+            for (filter, stored) in awaited.into_iter().zip(self.context.offsets.get_all(&owners).await?) {
+                if !stored_filters(stored.as_ref()).contains(&filter) {
+                    kept.insert(filter);
                 }
-                Packet::PubRel(release) => session.send(&Packet::PubComp(PubComp { pkid: release.pkid }))?,
-                Packet::SubAck(answer) => batch.push(self.on_subscribed(&answer)?),
-                _ => {}
             }
         }
-        if batch.is_empty() && self.subscribed_by.is_some_and(|time| time < Instant::now()) {
-            return Err(Error::retriable("the server has not acknowledged the subscription"));
+        for subscription in self.subscriptions() {
+            subscription.release(|filter| !kept.contains(filter))?;
         }
         Ok(())
     }
+}
 
-    fn on_subscribed(&mut self, answer: &SubAck) -> Result<SourceRecord> {
-        for (filter, code) in self.filters.iter().zip(&answer.return_codes) {
-            match code {
-                SubscribeReasonCode::Success(qos) if *qos >= self.options.qos => {}
-                SubscribeReasonCode::Success(qos) => {
-                    let text = format!(
-                        "The MQTT server grants only QoS {} for {filter:?}. With 0 it drops messages while the task \
-                         is disconnected. Raise the server's limit, or lower mqtt.qos.",
-                        *qos as u8
-                    );
-                    self.health.warn(&format!("qos {filter}"), text);
-                }
-                SubscribeReasonCode::Failure => {
-                    let message = format!(
-                        "the server refuses to subscribe to {filter:?}. Check the user's permissions"
-                    );
-                    return Err(Error::failed(message));
-                }
+impl Retired {
+    /// A failure only warns, because the task's own session may well work.
+    async fn drain(&mut self, health: &Health) -> Vec<SourceRecord> {
+        if Instant::now() < self.retry_at {
+            return Vec::new();
+        }
+        let outcome = self.subscription.drain().await;
+        let client = self.subscription.client_id();
+        match &outcome {
+            Ok(_) => health.clear_warning(client),
+            Err(error) => {
+                self.retry_at = Instant::now() + RETIRED_BACKOFF;
+                let text = format_args!(
+                    "The MQTT session {client} of a removed task may hold messages. Let the connector use that client \
+                     id, or delete the session and its offset. {error}"
+                );
+                health.warn(client, text);
             }
         }
-        self.subscribed_by = None;
-        self.old_filters.clear();
-        self.earlier = if self.options.greeting.clean_session { Earlier::Clean } else { Earlier::Kept };
-        Ok(SourceRecord::offset_only(&self.partition, self.offset.clone()))
+        outcome.unwrap_or_default()
     }
+}
 
-    fn record(&mut self, message: Publish) -> Option<SourceRecord> {
-        let Publish { dup, qos, retain, topic, pkid, payload } = message;
-        // A second acknowledgement could meet a new message that has got the same id.
-        if dup && self.receipts.any(|(_, open)| *open == pkid) {
-            return None;
+/// The persistent sessions of the tasks from `first` on. Offsets cannot be listed, so it asks until a range has none.
+async fn find_retired(config: &Config, context: &SourceContext, mut first: u32) -> Result<Vec<Retired>> {
+    let mut retired = Vec::new();
+    loop {
+        let tasks = first..first + TASKS_PER_LOOKUP;
+        first = tasks.end;
+        let partitions: Vec<_> = tasks.clone().map(|task| partition(config, context, task)).collect();
+        let offsets = context.offsets.get_all(&partitions).await?;
+        if offsets.iter().all(Option::is_none) {
+            return Ok(retired);
         }
-        let record = Record::new(Arc::clone(&self.topic), payload)
-            .with_key(topic)
-            .with_header("mqtt.message.id", i32::from(pkid))
-            .with_header("mqtt.qos", qos as i32)
-            .with_header("mqtt.retained", retain)
-            .with_header("mqtt.duplicate", dup);
-        if qos == QoS::AtMostOnce {
-            return Some(record.into());
+        for (task, stored) in tasks.zip(offsets) {
+            if stored.as_ref().is_some_and(is_persistent) {
+                let subscription = Subscription::new(config, context, task, stored.as_ref())?;
+                retired.push(Retired { subscription, retry_at: Instant::now() });
+            }
         }
-        let number = self.receipts.add((qos, pkid));
-        Some(record.at(&self.partition, self.offset.with_number(SEQUENCE, number)))
     }
 }
