@@ -2,6 +2,7 @@
 
 import json
 import random
+import time
 
 import pytest
 
@@ -287,3 +288,28 @@ def test_the_connection_test_checks_the_password(worker, server, name):
     assert not worker.connection_failure(source(server, name))
     without = {"redis.uri": f"redis://127.0.0.1:{server.port}"}
     assert "NOAUTH" in worker.connection_failure(sink(server, name, "HASH", without))
+
+
+def test_the_pending_entries_of_a_removed_task_are_read(worker, kafka, server, redis, name):
+    ids = [redis.xadd(name, {"n": number}) for number in range(4)]
+    redis.xgroup_create(name, "kafka-consumer-group", "0")
+    redis.xreadgroup("kafka-consumer-group", "consumer-2", {name: ">"}, count=3)
+    redis.xdel(name, ids[0])
+    worker.put(name, source(server, name, {"redis.stream.claim.idle": 0}))
+    assert [record.key() for record in kafka.records(name, 3, seconds=30)] == ids[1:]
+    worker.warning(name, f"has lost the entry {ids[0].decode()}")
+
+
+@pytest.mark.full
+def test_a_burst_that_is_trimmed_within_one_poll_is_told(worker, kafka, server, redis, name):
+    worker.run_connector(name, source(server, name))
+    for count in range(1, 9):
+        redis.xadd(name, {"n": 1}, maxlen=2, approximate=False)
+        kafka.records(name, count)
+        time.sleep(0.4)
+    assert not worker.jobs(name)[1].get("warnings")
+    with redis.pipeline() as burst:
+        for _ in range(5):
+            burst.xadd(name, {"n": 2}, maxlen=2, approximate=False)
+        burst.execute()
+    worker.warning(name, "was trimmed past entries")

@@ -211,7 +211,19 @@ fn any_answer_of_redis_is_read_without_a_panic() {
         if let Ok(value) = redis::parse_redis_value(&mutate(answer, random)) {
             stream::pending_count(value.clone(), "s");
             assert!(!stream::is_trimmed_past(&value, value.clone(), "s"));
+            assert_eq!(stream::skipped_count(&value, value.clone(), "s"), None);
             stream::entries(value);
         }
+    });
+}
+
+#[test]
+fn the_name_of_a_consumer_tells_its_task() {
+    each_seed(300, |random| {
+        let pattern = format!("{}${{task}}{}", text(random), pick(&["", "7", "-${task}", "é"], random));
+        let task = random.below(200) as u32;
+        let name = pattern.replace("${task}", &task.to_string());
+        assert_eq!(stream::task_of(&name, &pattern), Some(task));
+        assert_eq!(stream::task_of(&format!("other{name}"), &pattern), None);
     });
 }

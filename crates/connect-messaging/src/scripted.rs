@@ -126,6 +126,24 @@ fn each_message_has_its_own_retries_after_a_nack() {
 }
 
 #[test]
+fn a_header_that_a_later_one_replaces_is_counted() {
+    testing::run(async {
+        let answers = amqp(amqp_login(frames::CONFIRM_SELECT).chain([up_to(frames::ACK, 1)]));
+        let (port, _server) = serve(answers, amqp([amqp_close()])).await;
+        let config = [
+            ("rabbitmq.host", "127.0.0.1"),
+            ("rabbitmq.port", &port),
+            ("rabbitmq.topic.queue.map", r#"{"t": "q"}"#),
+            ("rabbitmq.delivery.mode", "PERSISTENT"),
+            ("rabbitmq.forward.kafka.headers", "true"),
+        ];
+        let mut test = SinkTest::start::<RabbitMqSink>(&config).await.unwrap();
+        test.put([Record::new("t".into(), "").with_header("a", 1).with_header("a", 2)]).await.unwrap();
+        assert!(test.warnings().concat().contains("only the last header"));
+    });
+}
+
+#[test]
 fn a_redis_user_without_a_password_logs_in() {
     testing::run(async {
         let mut greeting = redis::pipe();

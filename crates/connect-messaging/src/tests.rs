@@ -2,7 +2,7 @@
 //! against servers.
 
 use connect_api::testing::{self, assert_documented, properties};
-use connect_api::{Data, Decimal, Map, Plugins, Record, SinkConnector, SourceConnector, Value};
+use connect_api::{Data, Decimal, Health, Map, Plugins, Record, SinkConnector, SourceConnector, Value};
 
 use crate::redis::commands::{Encoder, Operation};
 use crate::{keys, mqtt, rabbitmq, redis};
@@ -148,4 +148,43 @@ fn a_header_sets_the_expiry_of_its_record() {
         let record = Record::new("t".into(), "v").with_key("k").with_header("redis.key.ttl", header);
         assert_eq!(words(&encoder.write(&record).unwrap().commands[1]), ["EXPIRE", "k", expected]);
     }
+}
+
+#[test]
+fn colliding_redis_keys_and_rounded_scores_give_a_warning() {
+    let pair = |a: &str, b: &str| Value::from(Map::from_iter([("a", a), ("b", b)]));
+    for (separator, records, collides) in [
+        (":", [("t", Value::Timestamp(1000)), ("t", Value::Timestamp(1001))], true),
+        (":", [("t", Value::Timestamp(1001)), ("t", Value::Timestamp(1001))], false),
+        (":", [("t", pair("1, b=2", "3")), ("t", pair("1", "2, b=3"))], true),
+        ("_", [("order", "item_1".into()), ("order_item", "1".into())], true),
+        ("_", [("order", "1".into()), ("order", 1.into())], false),
+    ] {
+        let health = Health::default();
+        let mut encoder = Encoder::new("UTF-8").unwrap();
+        encoder.set_health(&health);
+        encoder.keyspace = "${topic}".into();
+        encoder.separator = separator.into();
+        for (topic, key) in records {
+            let schema = key.as_millis().map(|_| connect_api::SchemaBuilder::timestamp().build());
+            encoder.write(&Record::new(topic.into(), "v").with_key(Data::new(schema, key))).unwrap();
+        }
+        assert_eq!(health.warnings().concat().contains("the same key in Redis"), collides);
+        encoder.operation = Operation::SortedSet;
+        for (score, is_rounded) in [(1i64 << 53, false), ((1 << 53) + 1, true)] {
+            encoder.write(&Record::new("t".into(), score).with_key("k")).unwrap();
+            assert_eq!(health.warnings().concat().contains("as doubles"), is_rounded);
+        }
+    }
+}
+
+#[test]
+fn a_binary_amqp_property_keeps_its_bytes() {
+    let mut record = Record::new("t".into(), "");
+    let correlation_id = b"\x04\x00\x02\xff\xfe".to_vec();
+    rabbitmq::properties::Decoder::new().decode(correlation_id.into(), &mut record.headers).unwrap();
+    assert_eq!(
+        record.header("rabbitmq.correlation.id").unwrap().value,
+        Value::Bytes(vec![0xff, 0xfe].into())
+    );
 }

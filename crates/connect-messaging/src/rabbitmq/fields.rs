@@ -1,7 +1,7 @@
 //! AMQP's numbers, strings and tables, with the type letters that RabbitMQ uses.
 
 use bytes::{Buf, BufMut, Bytes};
-use connect_api::{Decimal, Error, Map, Result, Str, Value, values};
+use connect_api::{Data, Decimal, Error, Map, Result, Schema, Str, Type, Value, values};
 
 /// A table or an array that lies deeper stays bytes, so that it cannot exhaust the stack.
 const DEPTH_MAX: u32 = 16;
@@ -37,6 +37,17 @@ impl Reader {
     pub fn short_string(&mut self) -> Result<Str> {
         let count = self.u8()?;
         Ok(Str::from_bytes(self.bytes(count.into())?))
+    }
+
+    /// A short string from a publisher. It stays bytes unless it is UTF-8, because ids are often binary.
+    pub fn short_data(&mut self, schema_of: fn(Type) -> Schema) -> Result<Data> {
+        let count = self.u8()?;
+        Ok(match self.bytes(count.into())? {
+            text if str::from_utf8(&text).is_ok() => {
+                Data::new(schema_of(Type::String), Str::from_bytes(text))
+            }
+            bytes => Data::new(schema_of(Type::Bytes), bytes),
+        })
     }
 
     pub fn long_bytes(&mut self) -> Result<Bytes> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connect_api::{Bytes, Config, Error, Map, Result, SinkRecord, Value, values};
+use connect_api::{Bytes, Config, Error, Health, Map, Result, SinkRecord, Value, values};
 
 use super::fields::put_short_string;
 use super::frames::{self, CONTENT_PREFIX, Command, OVERHEAD};
@@ -45,7 +45,7 @@ impl Encoder {
         })
     }
 
-    pub fn message(&self, sink_record: &SinkRecord, frame_max: usize) -> Result<Command> {
+    pub fn message(&self, sink_record: &SinkRecord, frame_max: usize, health: &Health) -> Result<Command> {
         let record = &sink_record.record;
         let route = self.routes.get(&*record.topic).or(self.default_route.as_ref()).ok_or_else(|| {
             Error::data(format_args!(
@@ -60,7 +60,8 @@ impl Encoder {
             }
             key => Some(values::to_text(key)),
         };
-        let properties = properties::encode(&self.headers(sink_record)?, self.is_persistent, key.as_deref())?;
+        let properties =
+            properties::encode(&self.headers(sink_record, health)?, self.is_persistent, key.as_deref())?;
         if OVERHEAD + CONTENT_PREFIX + properties.len() > frame_max {
             return Err(Error::data(format_args!(
                 "The headers do not fit into an AMQP frame of {frame_max} bytes."
@@ -70,7 +71,7 @@ impl Encoder {
         Ok(Command { method: frames::PUBLISH, arguments: route.clone(), properties, body })
     }
 
-    fn headers(&self, SinkRecord { record, origin, .. }: &SinkRecord) -> Result<Map> {
+    fn headers(&self, SinkRecord { record, origin, .. }: &SinkRecord, health: &Health) -> Result<Map> {
         let mut headers = Map::new();
         for header in record.headers.iter().filter(|_| self.forwards_headers) {
             if matches!(&*header.key, "CC" | "BCC") {
@@ -78,6 +79,11 @@ impl Encoder {
                     "RabbitMQ would read the header {} as more routing keys. Remove it with the transform DropHeaders.",
                     header.key
                 )));
+            }
+            if headers.get(&*header.key).is_some_and(|earlier| *earlier != header.data.value) {
+                let text =
+                    "A RabbitMQ message keeps only the last header of each name. Give them different names.";
+                health.count_loss("headers", 1, text);
             }
             headers.put(header.key.clone(), header.data.value.clone());
         }

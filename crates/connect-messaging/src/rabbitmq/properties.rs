@@ -51,10 +51,8 @@ impl Decoder {
         for (index, (name, kind)) in PROPERTIES.into_iter().enumerate() {
             let is_set = flags & (0x8000 >> index) != 0;
             let data = match kind {
-                Kind::Text => Data::new(
-                    Schema::optional(Type::String),
-                    is_set.then(|| reader.short_string()).transpose()?,
-                ),
+                Kind::Text if is_set => reader.short_data(Schema::optional)?,
+                Kind::Text => Data::new(Schema::optional(Type::String), Value::Null),
                 Kind::Number => Data::new(
                     Schema::optional(Type::Int32),
                     is_set.then(|| reader.u8()).transpose()?.map(i32::from),

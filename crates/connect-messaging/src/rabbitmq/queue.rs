@@ -151,7 +151,7 @@ impl Queue {
         if self.is_stream() && self.start == Place::TenMinutesAgo {
             let text = "has no stored position, so the task reads its last 10 minutes. If the task was stopped for longer, \
                         messages are missing: delete the connector's offsets to read the whole stream";
-            self.warn(health, "gap", text);
+            self.warn(health, "position", text);
         }
     }
 
@@ -221,7 +221,7 @@ impl Queue {
         if offset <= last {
             let text = "was created again. The task reads the new stream from its start. What it had not read of the \
                         old one is lost";
-            self.warn(health, "replaced", text);
+            self.report_gap(health, "replaced", text);
             self.start = Place::First;
             self.latest = Place::First;
             return Delivery::Misplaced;
@@ -232,7 +232,7 @@ impl Queue {
                 last + 1,
                 offset - 1
             );
-            self.warn(health, "gap", &text);
+            self.report_gap(health, "gap", &text);
         }
         Delivery::New
     }
@@ -249,6 +249,13 @@ impl Queue {
 
     fn warning_key(&self, subject: &str) -> String {
         format!("stream {subject} {}", self.name)
+    }
+
+    fn report_gap(&self, health: &Health, subject: &str, text: &str) {
+        health.report_gap(
+            &self.warning_key(subject),
+            format_args!("The RabbitMQ stream {:?} {text}.", self.name),
+        );
     }
 
     fn warn(&self, health: &Health, subject: &str, text: &str) {

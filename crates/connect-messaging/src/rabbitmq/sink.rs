@@ -182,14 +182,15 @@ impl Publisher {
     fn send_batch(&self, link: &mut Link, records: &[SinkRecord]) {
         let (count, mut bytes) = (if self.seeks_culprit { 1 } else { self.batch_size }, 0);
         for record in records.iter().filter(|record| !self.progress.has_passed(record)).take(count) {
-            let (message, outcome) = match self.encoder.message(record, link.channel.frame_max) {
-                Ok(message) => {
-                    link.channel.send(&message);
-                    link.last_tag += 1;
-                    (message, None)
-                }
-                Err(error) => (Command::default(), Some(Outcome::Refused(error))),
-            };
+            let (message, outcome) =
+                match self.encoder.message(record, link.channel.frame_max, self.context.health()) {
+                    Ok(message) => {
+                        link.channel.send(&message);
+                        link.last_tag += 1;
+                        (message, None)
+                    }
+                    Err(error) => (Command::default(), Some(Outcome::Refused(error))),
+                };
             bytes += message.body.len();
             link.flight.push_back(Sent {
                 record: record.clone(),

@@ -11,7 +11,7 @@ use std::time::SystemTime;
 use bytes::BufMut;
 use connect_api::{
     Acknowledgement, Config, ConfigDef, ConfigError, Data, Error, Header, Health, Key, Properties, Record,
-    Result, SourceConnector, SourceContext, SourceRecord, SourceTask, Str,
+    Result, Schema, SourceConnector, SourceContext, SourceRecord, SourceTask, Str,
 };
 use tokio::time::{Instant, timeout_at};
 
@@ -313,7 +313,7 @@ impl Consumer {
             header("rabbitmq.delivery.tag", (tag as i64).into()),
             header("rabbitmq.redeliver", is_redelivered.into()),
             header("rabbitmq.exchange", arguments.short_string()?.into()),
-            header("rabbitmq.routing.key", arguments.short_string()?.into()),
+            header("rabbitmq.routing.key", arguments.short_data(Schema::of)?),
         ]);
         set_key_and_time(&mut record);
         let number_in = |name| record.header(name).and_then(|header| header.value.as_i64());

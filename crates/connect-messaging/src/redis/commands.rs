@@ -2,7 +2,8 @@
 
 use connect_api::java::Civil;
 use connect_api::{
-    Bytes, Data, Error, HeaderConverter, PluginKind, Plugins, Properties, Record, Result, Value, values,
+    Bytes, Data, Error, HeaderConverter, Health, Names, PluginKind, Plugins, Properties, Record, Result,
+    Value, exact, values,
 };
 use connect_converters::JsonConverter;
 use redis::{Cmd, cmd};
@@ -80,6 +81,9 @@ pub struct Encoder {
     pub ttl_seconds: Option<i64>,
     strings: Box<dyn HeaderConverter>,
     json: JsonConverter,
+    /// The keys that two different records could share.
+    ambiguous_keys: Names,
+    health: Health,
 }
 
 impl Encoder {
@@ -96,8 +100,21 @@ impl Encoder {
         let mut keys = one("schemas.enable", "false");
         keys.extend(one("replace.null.with.default", "false"));
         let json = JsonConverter::new(&JsonConverter::config_def().parse(&keys)?)?;
-        let (keyspace, separator) = (String::new(), String::new());
-        Ok(Encoder { operation: Operation::String, keyspace, separator, ttl_seconds: None, strings, json })
+        Ok(Encoder {
+            operation: Operation::String,
+            keyspace: String::new(),
+            separator: String::new(),
+            ttl_seconds: None,
+            strings,
+            json,
+            ambiguous_keys: Names::default(),
+            health: Health::default(),
+        })
+    }
+
+    pub fn set_health(&mut self, health: &Health) {
+        self.strings.set_health(health.clone());
+        self.health = health.clone();
     }
 
     pub fn write(&mut self, record: &Record) -> Result<Write> {
@@ -125,10 +142,58 @@ impl Encoder {
             return Ok(self.bytes("key", &record.key.value)?.into());
         }
         prefix += &self.separator;
+        self.check_collision(&prefix, record);
         match &record.key.value {
             Value::Bytes(key) => Ok([&self.text(&prefix)?[..], key].concat()),
             key => Ok(self.text(&format!("{prefix}{key}"))?.into()),
         }
+    }
+
+    /// Warns if another topic or another record key has had the same key in Redis.
+    fn check_collision(&mut self, prefix: &str, record: &Record) {
+        let key = &record.key.value;
+        let fits_in_topic = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+        let has_ambiguous_prefix =
+            self.keyspace.ends_with("${topic}") && self.separator.bytes().all(fits_in_topic);
+        let has_ambiguous_text = key.as_str().is_none() && is_ambiguous(key);
+        if !has_ambiguous_prefix && !has_ambiguous_text {
+            return;
+        }
+        let mut owner = prefix.to_owned();
+        if has_ambiguous_text && let Ok(Some(json)) = self.json.to_json(&record.key) {
+            owner += &String::from_utf8_lossy(json);
+        }
+        let name = match key {
+            Value::Bytes(bytes) => format!("{prefix}{}", bytes.escape_ascii()),
+            _ => format!("{prefix}{key}"),
+        };
+        if self.ambiguous_keys.claim(&name, &owner).is_some() {
+            let text = format_args!(
+                "A record of {} has overwritten one with another key or topic, because both get the same key in Redis. \
+                 Use strings as record keys, and a redis.separator that no topic contains.",
+                record.topic
+            );
+            self.health.warn("collision", text);
+        }
+    }
+
+    /// Redis keeps scores and samples as doubles.
+    fn number(&self, value: &Value) -> Result<Bytes> {
+        let is_float = matches!(value, Value::Float32(_) | Value::Float64(_));
+        let is_number = is_float || matches!(value, Value::Decimal(_)) || value.as_i64().is_some();
+        let number = match values::to_f64(value) {
+            Ok(number) if is_number && number.is_finite() => number,
+            _ => {
+                return Err(Error::data(
+                    "The record's value must be a finite number. The transform Cast can make one.",
+                ));
+            }
+        };
+        if !is_float && !exact::is_f64(&value.to_string()) {
+            let text = "Scores or samples are rounded, because Redis keeps them as doubles. Use another redis.type for longer numbers.";
+            self.health.count_loss("rounded", 1, text);
+        }
+        Ok(format!("{number:?}").into())
     }
 
     /// A tombstone removes the record's key from a list or a set.
@@ -152,12 +217,12 @@ impl Encoder {
             Operation::LeftPush => command("LPUSH", key, [self.bytes("key", member)?]),
             Operation::RightPush => command("RPUSH", key, [self.bytes("key", member)?]),
             Operation::Set => command("SADD", key, [self.bytes("key", member)?]),
-            Operation::SortedSet => command("ZADD", key, [number(value)?, self.bytes("key", member)?]),
+            Operation::SortedSet => command("ZADD", key, [self.number(value)?, self.bytes("key", member)?]),
             Operation::TimeSeries => {
                 let time = member.as_i64().or(member.as_millis()).filter(|time| *time >= 0);
                 let time =
                     time.ok_or_else(|| Error::data("The record's key must be a time in milliseconds."))?;
-                command("TS.ADD", key, [time.to_string().into(), number(value)?])
+                command("TS.ADD", key, [time.to_string().into(), self.number(value)?])
             }
             Operation::Stream => match self.fields(value)?.0 {
                 pairs if pairs.is_empty() => {
@@ -265,11 +330,14 @@ fn command(name: &str, key: &[u8], arguments: impl IntoIterator<Item = Bytes>) -
     command
 }
 
-fn number(value: &Value) -> Result<Bytes> {
-    let is_number = matches!(value, Value::Float32(_) | Value::Float64(_) | Value::Decimal(_))
-        || value.as_i64().is_some();
-    match values::to_f64(value) {
-        Ok(number) if is_number && number.is_finite() => Ok(format!("{number:?}").into()),
-        _ => Err(Error::data("The record's value must be a finite number. The transform Cast can make one.")),
+/// Whether another value may have the same text inside a key. That text has neither quotes nor milliseconds.
+fn is_ambiguous(value: &Value) -> bool {
+    match value {
+        Value::Time(_) | Value::Timestamp(_) => true,
+        Value::String(text) => text.contains(','),
+        Value::Array(items) => items.iter().any(is_ambiguous),
+        Value::Map(entries) => entries.iter().any(|(_, value)| is_ambiguous(value)),
+        Value::Struct(fields) => fields.values().iter().any(is_ambiguous),
+        _ => false,
     }
 }

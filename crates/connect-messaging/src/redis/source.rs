@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use connect_api::{
-    Acknowledgement, Config, ConfigDef, ConfigError, Error, Health, Key, Position, Properties, Record,
-    Result, Schema, SchemaBuilder, SourceConnector, SourceContext, SourceOffset, SourceOffsetChanges,
+    Acknowledgement, Config, ConfigDef, ConfigError, Error, Health, Key, OffsetReader, Position, Properties,
+    Record, Result, Schema, SchemaBuilder, SourceConnector, SourceContext, SourceOffset, SourceOffsetChanges,
     SourcePartition, SourceRecord, SourceTask, Struct, Type,
 };
 use redis::{Pipeline, Value};
@@ -23,8 +23,10 @@ use super::server::{self, Server};
 use super::stream::{self, Entry, Id};
 use crate::keys;
 
-/// A task that has read everything this recently does not ask whether the stream was trimmed past it.
-const CAUGHT_UP_TIME: Duration = Duration::from_secs(1);
+/// How often a task that has read everything asks whether the stream was trimmed past it.
+const TRIMMING_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// In a task's configuration: the number of tasks. Older releases did not set it.
+const TASK_COUNT: &str = "task.count";
 
 /// Redis' own source for streams.
 #[derive(Default)]
@@ -82,7 +84,9 @@ impl SourceConnector for StreamSource {
     async fn task_configs(&mut self, config: &Config, tasks_max: usize) -> Result<Vec<Properties>> {
         let count =
             if config.string("redis.stream.consumer.name").contains("${task}") { tasks_max } else { 1 };
-        Ok(vec![config.originals().clone(); count])
+        let mut task = config.originals().clone();
+        task.insert(TASK_COUNT.to_owned(), count.to_string());
+        Ok(vec![task; count])
     }
 }
 
@@ -107,6 +111,10 @@ pub fn own_keys() -> ConfigDef {
     keys.into_iter().fold(ConfigDef::new(), ConfigDef::key)
 }
 
+fn partition(stream: &str, group: &str, consumer: &str) -> SourcePartition {
+    SourcePartition::new([("stream", stream), ("group", group), ("consumer", consumer)])
+}
+
 pub struct Reader {
     client: Client,
     config: Config,
@@ -126,9 +134,11 @@ pub struct Reader {
     topic: Arc<str>,
     partition: SourcePartition,
     schema: Schema,
-    /// When a read has last reached the end of the stream.
-    caught_up_at: Option<Instant>,
-    has_altered: bool,
+    /// The last read has reached the end of the stream.
+    is_at_end: bool,
+    trimming_checked_at: Instant,
+    /// The last known result of [`stream::skipped_count`].
+    skipped: Option<i64>,
     health: Health,
 }
 
@@ -154,7 +164,7 @@ impl SourceTask for Reader {
             written: Vec::new(),
             claim: (Instant::now(), "0-0".to_owned()),
             topic: config.string("topic").replace("${stream}", stream).into(),
-            partition: SourcePartition::new([("stream", stream), ("group", group), ("consumer", &consumer)]),
+            partition: partition(stream, group, &consumer),
             schema: schema
                 .field("id", Type::String)
                 .field("body", body)
@@ -162,15 +172,17 @@ impl SourceTask for Reader {
                 .build(),
             consumer,
             config,
-            caught_up_at: None,
-            has_altered: false,
+            is_at_end: false,
+            trimming_checked_at: Instant::now(),
+            skipped: None,
             health: context.health().clone(),
         };
         let stored = context.offsets.get(&task.partition).await?;
         task.make_group(stored.is_some()).await?;
-        let stored = stored.and_then(|offset| offset.get("written"));
-        task.find_written(stored.and_then(|runs| stream::parse_runs(runs.as_str()?)).unwrap_or_default())
-            .await?;
+        task.find_written(stored).await?;
+        if context.task == 0 && task.acknowledges {
+            task.adopt_removed_tasks(&context.offsets).await?;
+        }
         Ok(task)
     }
 
@@ -206,16 +218,20 @@ impl Reader {
                 if has_existed {
                     let text = "has lost the consumer group, so the task begins again at redis.stream.offset. Entries \
                                 may be missing or duplicated. If Redis has lost its data, set appendonly yes";
-                    self.warn("group", text);
+                    self.report_gap("group", text);
                 }
             }
         }
         self.has_group = true;
+        // After a failover, the counts are those of another server.
+        self.skipped = None;
         Ok(())
     }
 
     /// Finds the pending entries among those that the stored offset names.
-    async fn find_written(&mut self, runs: Vec<(Id, Id)>) -> Result<()> {
+    async fn find_written(&mut self, stored: Option<SourceOffset>) -> Result<()> {
+        let written = stored.and_then(|offset| offset.get("written"));
+        let runs = written.and_then(|runs| stream::parse_runs(runs.as_str()?)).unwrap_or_default();
         let mut commands = Pipeline::new();
         for (first, last) in runs {
             commands
@@ -225,8 +241,56 @@ impl Reader {
                 .arg(last.to_string())
                 .arg(i32::MAX);
         }
-        let rows = self.client.ask_all(&commands, Duration::ZERO).await?.into_iter().flat_map(items);
-        self.written.extend(rows.filter_map(|row| Id::parse(&text(items(row).next()?)?)));
+        let answers = self.client.ask_all(&commands, Duration::ZERO).await?;
+        self.written.extend(answers.into_iter().flat_map(stream::pending_ids));
+        Ok(())
+    }
+
+    /// Takes over the pending entries of tasks that no longer exist, except those that their offsets show in Kafka.
+    async fn adopt_removed_tasks(&mut self, offsets: &OffsetReader) -> Result<()> {
+        let count = self.config.originals().get(TASK_COUNT).and_then(|count| count.parse::<u32>().ok());
+        let Some(count) = count else { return Ok(()) };
+        let mut summary = redis::cmd("XPENDING");
+        summary.arg(&self.group);
+        for (consumer, _) in stream::pending_counts(self.client.ask(summary).await?) {
+            let pattern = self.config.string("redis.stream.consumer.name");
+            if stream::task_of(&consumer, pattern).is_some_and(|task| task >= count) {
+                let stored = offsets.get(&partition(&self.group[0], &self.group[1], &consumer)).await?;
+                self.find_written(stored).await?;
+                self.acknowledge().await?;
+                self.adopt(&consumer).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn adopt(&mut self, consumer: &str) -> Result<()> {
+        let mut list = redis::cmd("XPENDING");
+        list.arg(&self.group).arg("-").arg("+").arg(i32::MAX).arg(consumer);
+        let pending: Vec<Id> = stream::pending_ids(self.client.ask(list).await?).collect();
+        if pending.is_empty() {
+            return Ok(());
+        }
+        let ids: Vec<String> = pending.iter().map(Id::to_string).collect();
+        let mut claim = Pipeline::new();
+        claim.cmd("XCLAIM").arg(&self.group).arg(&self.consumer).arg(0).arg(ids).arg("JUSTID");
+        match checked(self.client.run(&claim, Duration::ZERO).await?.pop().unwrap_or_default()) {
+            Ok(answer) => {
+                // Since version 7, Redis leaves out the entries that were deleted.
+                let claimed: BTreeSet<Id> = items(answer).filter_map(|id| Id::parse(&text(id)?)).collect();
+                if let Some(id) = pending.into_iter().find(|id| !claimed.contains(id)) {
+                    self.warn_of_deleted(id);
+                }
+            }
+            // The user may lack the permission. XAUTOCLAIM then takes the entries later.
+            Err(_) if self.config.integer("redis.stream.claim.idle") > 0 => {}
+            Err(error) => {
+                let text = format_args!(
+                    "The pending entries of the removed task {consumer} are not read. Allow XCLAIM, and restart the task. {error}"
+                );
+                self.health.warn("adoption", text);
+            }
+        }
         Ok(())
     }
 
@@ -268,9 +332,8 @@ impl Reader {
         self.claim().await?;
         self.check_trimming().await?;
         let (mut entries, pending) = self.fetch().await?;
-        let is_at_end =
+        self.is_at_end =
             self.rereading.is_none() && (entries.len() as i64) < self.config.integer("batch.size");
-        self.caught_up_at = is_at_end.then(Instant::now);
         let runs: Vec<(Id, Id)> = if self.rereading.is_some() {
             self.rereading = entries.last().map(|entry| entry.id);
             entries.retain(|entry| !self.in_flight.contains(&entry.id));
@@ -291,17 +354,23 @@ impl Reader {
 
     /// Redis trims a stream without regard to its groups, and the next read passes over the gap.
     async fn check_trimming(&mut self) -> Result<()> {
-        if self.caught_up_at.is_some_and(|time| time.elapsed() < CAUGHT_UP_TIME) {
+        if self.is_at_end && self.trimming_checked_at.elapsed() < TRIMMING_CHECK_INTERVAL {
             return Ok(());
         }
+        self.trimming_checked_at = Instant::now();
         let [stream, group] = &self.group;
         let mut commands = Pipeline::new();
         commands.cmd("XINFO").arg("STREAM").arg(stream).cmd("XINFO").arg("GROUPS").arg(stream);
         // An answer that is an error shows no gap: the user may lack the right to ask.
         let mut answers = self.client.run(&commands, Duration::ZERO).await?;
         let groups = answers.pop().unwrap_or_default();
-        if stream::is_trimmed_past(&answers.pop().unwrap_or_default(), groups, group) {
-            self.warn(
+        let info = answers.pop().unwrap_or_default();
+        // A burst can be trimmed between two checks. Then only the counts show it.
+        let skipped = stream::skipped_count(&info, groups.clone(), group);
+        let has_skipped = self.skipped.is_some() && skipped > self.skipped;
+        self.skipped = skipped.or(self.skipped);
+        if has_skipped || stream::is_trimmed_past(&info, groups, group) {
+            self.report_gap(
                 "trimmed",
                 "was trimmed past entries that the task had not read. Let it keep more entries",
             );
@@ -310,14 +379,14 @@ impl Reader {
     }
 
     fn warn_of_deleted(&self, id: Id) {
-        self.warn(
+        self.report_gap(
             "deleted",
             &format!("has lost the entry {id} before it was in Kafka. Let it keep more entries"),
         );
     }
 
-    fn warn(&self, key: &str, text: &str) {
-        self.health.warn(key, format_args!("The Redis stream {:?} {text}.", self.group[0]));
+    fn report_gap(&self, key: &str, text: &str) {
+        self.health.report_gap(key, format_args!("The Redis stream {:?} {text}.", self.group[0]));
     }
 
     /// The next entries, and how many entries of this consumer are then pending.
@@ -349,12 +418,10 @@ impl Reader {
         let offset = SourceOffset::new(
             [("offset", id.to_string())].into_iter().chain(written.map(|runs| ("written", runs))),
         );
-        if is_altered && !std::mem::replace(&mut self.has_altered, true) {
-            let text = format!(
-                "has entries that a map of strings cannot hold, first {id}. Bytes that are not UTF-8 become U+FFFD, and \
-                 of two fields with one name the last counts. Write binary values as Base64"
-            );
-            self.warn("altered", &text);
+        if is_altered {
+            let text = "In a Redis entry, bytes that are not UTF-8 become U+FFFD, and of two fields with one name the last \
+                        counts. Write binary values as Base64.";
+            self.health.count_loss("altered", 1, text);
         }
         let Some(body) = body else {
             self.warn_of_deleted(id);

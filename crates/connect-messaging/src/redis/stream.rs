@@ -61,20 +61,49 @@ pub fn entries(answer: Value) -> Vec<Entry> {
     items(answer).filter_map(|stream| items(stream).nth(1)).flat_map(items).filter_map(entry).collect()
 }
 
-/// How many entries a consumer has not acknowledged, from the summary of `XPENDING`.
-pub fn pending_count(summary: Value, consumer: &str) -> usize {
+/// How many entries each consumer has not acknowledged, from the summary of `XPENDING`.
+pub fn pending_counts(summary: Value) -> impl Iterator<Item = (String, usize)> {
     let count = |row: Value| {
         let mut row = items(row).filter_map(text);
-        row.next().filter(|name| name == consumer).and(row.next())?.parse().ok()
+        Some((row.next()?, row.next()?.parse().ok()?))
     };
-    items(summary).nth(3).into_iter().flat_map(items).find_map(count).unwrap_or(0)
+    items(summary).nth(3).into_iter().flat_map(items).filter_map(count)
+}
+
+pub fn pending_count(summary: Value, consumer: &str) -> usize {
+    pending_counts(summary).find(|(name, _)| name == consumer).map_or(0, |(_, count)| count)
+}
+
+/// The ids in the long form of `XPENDING`.
+pub fn pending_ids(rows: Value) -> impl Iterator<Item = Id> {
+    items(rows).filter_map(|row| Id::parse(&text(items(row).next()?)?))
+}
+
+/// The task to which `redis.stream.consumer.name` gives this name.
+pub fn task_of(consumer: &str, pattern: &str) -> Option<u32> {
+    let rest = consumer.get(pattern.find("${task}")?..)?;
+    let mut numbers = (1..).map_while(|digits| rest.get(..digits)?.parse::<u32>().ok());
+    numbers.find(|task| pattern.replace("${task}", &task.to_string()) == consumer)
+}
+
+/// How many entries the group has never got, from `XINFO STREAM` and `XINFO GROUPS`. It is known only at the stream's end.
+pub fn skipped_count(stream: &Value, groups: Value, group: &str) -> Option<i64> {
+    let group = find_group(groups, group)?;
+    if field(&group, "last-delivered-id")? != field(stream, "last-generated-id")? {
+        return None;
+    }
+    number(stream, "entries-added")?.checked_sub(number(&group, "entries-read")?)
+}
+
+fn find_group(groups: Value, name: &str) -> Option<Value> {
+    items(groups).find(|row| field(row, "name").and_then(text).as_deref() == Some(name))
 }
 
 /// Whether the stream has lost entries that the group has not read, from `XINFO STREAM` and `XINFO GROUPS`. Redis has
 /// the counts since version 7.
 pub fn is_trimmed_past(stream: &Value, groups: Value, group: &str) -> bool {
     let compare = || {
-        let group = items(groups).find(|row| field(row, "name").and_then(text).as_deref() == Some(group))?;
+        let group = find_group(groups, group)?;
         let removed = number(stream, "entries-added")?.checked_sub(number(stream, "length")?)?;
         let id = |info, name| Id::parse(&text(field(info, name)?)?);
         let delivered = id(&group, "last-delivered-id")?;
