@@ -194,8 +194,8 @@ impl Decoder {
         }
         if encoding == Encoding::Utf8 && self.configured.is_none() {
             let guess = "is not UTF-8, and was read as Windows-1252, which may be wrong";
-            self.health
-                .warn(KEY, format_args!("{} {guess}. Set the key {KEY}, for example to GBK.", place()));
+            let text = format!("{} {guess}. Set the key {KEY}, for example to GBK.", place());
+            self.health.count_loss(KEY, 1, text);
             return Ok(with_windows_1252(&bytes));
         }
         let (text, has_errors) = encoding.library().decode_without_bom_handling(&bytes);
@@ -205,8 +205,8 @@ impl Decoder {
                 let remedy = format!("Correct the key {KEY}, or set {ERRORS_KEY}=replace");
                 return Err(Error::failed(format_args!("{fault}. {remedy}.")).permanent());
             }
-            self.health
-                .warn(KEY, format_args!("{fault}, and has U+FFFD for its bad bytes. Check the key {KEY}."));
+            let text = format_args!("{fault}, and has U+FFFD for its bad bytes. Check the key {KEY}.");
+            self.health.count_loss(KEY, 1, text);
         }
         Ok(text.into_owned().into())
     }

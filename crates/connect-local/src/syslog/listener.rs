@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
-use connect_api::{Config, Error, Result, Str};
+use connect_api::{Config, Error, Health, Result, Str};
 use tls::{Authority, Properties, ServerTls, Validity};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::{TcpListener, TcpStream, UdpSocket};
@@ -23,6 +23,7 @@ const CONNECTIONS_MAX: usize = 1024;
 const HANDSHAKE_TIME_MAX: Duration = Duration::from_secs(10);
 /// The backoff after a socket's error, such as a lack of file descriptors.
 const BACKOFF: Duration = Duration::from_millis(100);
+const DROPS_INTERVAL: Duration = Duration::from_secs(2);
 
 pub struct Received {
     pub text: Str,
@@ -35,6 +36,7 @@ pub struct Received {
 pub struct Queue {
     pub messages: Sender<Received>,
     pub decoder: Decoder,
+    pub health: Health,
 }
 
 pub struct Listener {
@@ -48,7 +50,11 @@ impl Listener {
         let failed = |error| Error::failed(format_args!("cannot listen on {host}:{port}: {error}"));
         let mut serving = JoinSet::new();
         if config.string("syslog.listener").eq_ignore_ascii_case("UDP") {
-            serving.spawn_local(receive(UdpSocket::bind(address).await.map_err(failed)?, queue));
+            let socket = UdpSocket::bind(address).await.map_err(failed)?;
+            if let Ok(status) = rustix::fs::fstat(&socket) {
+                serving.spawn_local(count_drops(status.st_ino.to_string(), queue.health.clone()));
+            }
+            serving.spawn_local(receive(socket, queue));
         } else {
             serving.spawn_local(accept(
                 TcpListener::bind(address).await.map_err(failed)?,
@@ -103,6 +109,28 @@ async fn receive(socket: UdpSocket, queue: Queue) {
             Err(_) => sleep(BACKOFF).await,
         }
     }
+}
+
+/// Counts the datagrams that the kernel drops for the socket with this inode. Only Linux tells them.
+async fn count_drops(inode: String, health: Health) {
+    let mut counted = 0;
+    loop {
+        let mut tables = ["/proc/net/udp", "/proc/net/udp6"].into_iter().flat_map(std::fs::read_to_string);
+        let drops = tables.find_map(|table| drops_of(&table, &inode)).unwrap_or(counted);
+        if drops > counted {
+            let text = "The kernel has dropped syslog messages that came too fast. Raise net.core.rmem_max and \
+                        syslog.queue.max.size, or use TCP.";
+            health.count_loss("dropped", drops - counted, text);
+        }
+        counted = drops;
+        sleep(DROPS_INTERVAL).await;
+    }
+}
+
+/// The inode is the tenth column, and the drops are the thirteenth.
+fn drops_of(table: &str, inode: &str) -> Option<u64> {
+    let row = table.lines().find(|row| row.split_whitespace().nth(9) == Some(inode))?;
+    row.split_whitespace().nth(12)?.parse().ok()
 }
 
 async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, queue: Queue) {
@@ -163,6 +191,10 @@ impl Connection {
 /// Copies the message, so that it keeps no buffer of a connection in memory.
 async fn deliver(message: &[u8], sender: IpAddr, queue: &Queue) {
     let Some(last) = message.iter().rposition(|byte| !b"\r\n\0".contains(byte)) else { return };
+    if last + 1 == MESSAGE_BYTES_MAX {
+        let text = "A syslog message of more than 48 KiB becomes several records. Send shorter ones.";
+        queue.health.count_loss("pieces", 1, text);
+    }
     let at_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_millis() as i64);
     let bytes = Bytes::copy_from_slice(&message[..=last]);
     // A decoder of messages replaces bad bytes, and never fails.

@@ -78,7 +78,11 @@ pub struct SyslogTask {
 impl SourceTask for SyslogTask {
     async fn start(config: Config, context: SourceContext) -> Result<SyslogTask> {
         let (messages, received) = mpsc::channel(config.integer("syslog.queue.max.size") as usize);
-        let queue = Queue { messages, decoder: Decoder::for_messages(&config, context.health()) };
+        let queue = Queue {
+            messages,
+            decoder: Decoder::for_messages(&config, context.health()),
+            health: context.health().clone(),
+        };
         Ok(SyslogTask {
             topic: config.string("topic").into(),
             schema: message::schema(),

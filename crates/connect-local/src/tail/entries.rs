@@ -20,7 +20,7 @@ pub struct Rules {
 impl Rules {
     fn warn_of_pieces(&self) {
         let text = "A line or an entry was longer than record.max.bytes, and became several records. Raise that key to keep them whole.";
-        self.health.warn("pieces", text);
+        self.health.count_loss("pieces", 1, text);
     }
 }
 

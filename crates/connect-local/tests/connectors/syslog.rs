@@ -98,3 +98,18 @@ fn tls_presents_the_configured_certificate() {
         assert_eq!(fields(&source.take(1).await.unwrap()[0], "message"), "secret");
     });
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn dropped_and_split_datagrams_are_counted() {
+    run(async {
+        let (mut source, port) = start(&[("syslog.listener", "UDP")]).await.unwrap();
+        let socket = UdpSocket::bind((HOST, 0)).unwrap();
+        // The listener runs on this thread, so it takes nothing meanwhile.
+        for _ in 0..400 {
+            socket.send_to(&[b'x'; 60_000], (HOST, port)).unwrap();
+        }
+        source.take(1).await.unwrap();
+        crate::assert_warnings(&source, &["has dropped", "more than 48 KiB"]);
+    });
+}
