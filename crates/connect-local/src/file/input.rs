@@ -1,7 +1,7 @@
 //! The open input of the file source. It notices when its file is truncated, or when another file takes its name.
 //!
-//! An offset is Kafka's, and holds only a position. So a file that was replaced while the task was down is only noticed if
-//! no line ends at that position.
+//! Kafka's offset holds only a position. Once the file has a KiB, the offset also has a hash of those first bytes, which
+//! shows that the file was replaced while the task was down.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -9,12 +9,12 @@ use std::os::fd::AsFd;
 use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
 use std::time::Duration;
 
-use connect_api::{Health, Result};
+use connect_api::{Health, Result, SourceOffset};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::OFlags;
 
 use crate::encoding::Decoder;
-use crate::head::read_head;
+use crate::head::{HEAD_BYTES_MAX, has_head, read_head};
 use crate::lines::{Line, Lines};
 
 const LINE_BYTES_MAX: usize = 64 << 20;
@@ -86,6 +86,20 @@ impl Input {
         Ok(Some(input))
     }
 
+    /// Starts again if the stored offset is that of other content.
+    pub fn check_head(&mut self, stored: &SourceOffset) -> io::Result<()> {
+        if self.read_position() > 0 && has_head(stored, &self.head) == Some(false) {
+            self.report_restart("was replaced while the task was stopped");
+            self.seek(0)?;
+        }
+        Ok(())
+    }
+
+    /// The first KiB, once the file has one.
+    pub fn full_head(&self) -> Option<&[u8]> {
+        self.head.get(..HEAD_BYTES_MAX)
+    }
+
     pub fn can_resume(&self) -> bool {
         self.stream.can_resume
     }
@@ -114,7 +128,7 @@ impl Input {
                     self.name,
                     self.read_position()
                 );
-                self.health.warn("rewritten", text);
+                self.health.report_gap("rewritten", text);
             }
             if head.len() > self.head.len() {
                 self.head = head;
@@ -125,7 +139,7 @@ impl Input {
         if let Some(line) = self.lines.next_of_ended_text()? {
             return Ok(Some(line));
         }
-        self.warn_of_restart("was truncated or written again");
+        self.report_restart("was truncated or written again");
         self.seek(0)?;
         Ok(None)
     }
@@ -158,7 +172,8 @@ impl Input {
         if let Some(line) = self.lines.next_of_ended_text()? {
             return Ok(Some(line));
         }
-        self.warn_of_restart("was replaced by another file");
+        // The former file was read to its end, so no gap is known.
+        self.health.warn("renamed", self.restart_text("was replaced by another file"));
         self.stream.file = successor;
         self.seek(0)?;
         Ok(None)
@@ -184,7 +199,7 @@ impl Input {
 
     fn resume(&mut self, offset: u64) -> io::Result<()> {
         if self.stream.file.metadata()?.len() < offset {
-            self.warn_of_restart("is shorter than the stored offset");
+            self.report_restart("is shorter than the stored offset");
             return self.seek(0);
         }
         self.seek(offset)?;
@@ -196,7 +211,7 @@ impl Input {
                 "No line of {} ends at the stored offset {offset}, where the task continues. If the file was replaced, reset the connector's offsets to read its start. {ROTATION_ADVICE}.",
                 self.name
             );
-            self.health.warn("rewritten", text);
+            self.health.report_gap("rewritten", text);
         }
         Ok(())
     }
@@ -208,11 +223,14 @@ impl Input {
         Ok(())
     }
 
-    fn warn_of_restart(&self, event: &str) {
+    fn report_restart(&self, event: &str) {
+        self.health.report_gap("rewritten", self.restart_text(event));
+    }
+
+    fn restart_text(&self, event: &str) -> String {
         let name = &self.name;
-        let text = format!(
+        format!(
             "{name} {event}, and is read from its start. The last lines of its former content may be missing. {ROTATION_ADVICE}."
-        );
-        self.health.warn("rewritten", text);
+        )
     }
 }

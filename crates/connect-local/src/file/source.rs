@@ -11,6 +11,7 @@ use connect_api::{
 use super::file_name;
 use super::input::Input;
 use crate::encoding::{self, Decoder};
+use crate::head::with_head;
 use crate::idle::Idle;
 use crate::lines::Line;
 
@@ -82,7 +83,8 @@ pub struct FileSourceTask {
     config: Config,
     topic: Arc<str>,
     partition: SourcePartition,
-    /// The stored offset.
+    stored: Option<SourceOffset>,
+    /// The position in `stored`.
     start: u64,
     /// `None` until the file exists.
     input: Option<Input>,
@@ -94,7 +96,8 @@ pub struct FileSourceTask {
 impl SourceTask for FileSourceTask {
     async fn start(config: Config, context: SourceContext) -> Result<FileSourceTask> {
         let partition = SourcePartition::new([(FILENAME, file_name(&config))]);
-        let start = context.offsets.get(&partition).await?.as_ref().map_or(Ok(0), position_of)?;
+        let stored = context.offsets.get(&partition).await?;
+        let start = stored.as_ref().map_or(Ok(0), position_of)?;
         let topic = config.string("topic").into();
         Ok(FileSourceTask {
             decoder: Decoder::for_files(&config, context.health()),
@@ -102,6 +105,7 @@ impl SourceTask for FileSourceTask {
             config,
             topic,
             partition,
+            stored,
             start,
             input: None,
             idle: Idle::default(),
@@ -124,6 +128,9 @@ impl FileSourceTask {
     fn read(&mut self) -> Result<Vec<SourceRecord>> {
         if self.input.is_none() {
             self.input = Input::open(file_name(&self.config), self.start, &self.decoder, &self.health)?;
+            if let (Some(input), Some(stored)) = (&mut self.input, &self.stored) {
+                input.check_head(stored)?;
+            }
             if self.input.is_some() {
                 self.health.clear_warning("missing");
             } else {
@@ -135,10 +142,13 @@ impl FileSourceTask {
         let Some(input) = &mut self.input else { return Ok(Vec::new()) };
         let lines = read_lines(input, self.config.integer("batch.size").max(1) as usize)?;
         let can_resume = input.can_resume();
+        let plain = SourceOffset::number(POSITION, 0);
+        let identity =
+            input.full_head().map(|head| with_head(&plain, head).with_number(POSITION, 0)).unwrap_or(plain);
         let timestamp = SystemTime::now().duration_since(UNIX_EPOCH).ok().map(|time| time.as_millis() as i64);
         let record = |line: Line| {
             let record = Record { timestamp, ..Record::new(self.topic.clone(), Data::from(line.text)) };
-            let offset = SourceOffset::number(POSITION, line.end as i64);
+            let offset = identity.with_number(POSITION, line.end as i64);
             if can_resume { record.at(&self.partition, offset) } else { record.into() }
         };
         Ok(lines.into_iter().map(record).collect())

@@ -7,15 +7,12 @@ use std::path::Path;
 use std::time::Instant;
 
 use connect_api::{Result, SourceOffset, SourcePartition, Str};
-use xxhash_rust::xxh3::xxh3_64;
 
 use super::entries::{Entries, Rules};
-use crate::head::read_head;
+use crate::head::{has_head, read_head, with_head};
 use crate::lines::{Line, Lines};
 
 const POSITION: &str = "position";
-const HEAD_BYTES: &str = "head_bytes";
-const HEAD_HASH: &str = "head_hash";
 const FILE: &str = "file";
 /// The most lines, and about the most bytes, of one turn. Then the next file is read.
 const TURN_LINES_MAX: usize = 2000;
@@ -67,9 +64,8 @@ impl Followed {
     ) -> io::Result<Followed> {
         let (head, size) = (read_head(&file)?, file.metadata()?.len());
         let resumed = stored.and_then(|offset| {
-            let hashed = head.get(..offset.get_i64(HEAD_BYTES)?.try_into().ok()?)?;
             let position = u64::try_from(offset.get_i64(POSITION)?).ok()?;
-            (offset.get_i64(HEAD_HASH)? == hash(hashed) && position <= size).then_some(position)
+            (has_head(offset, &head)? && position <= size).then_some(position)
         });
         let position = file.seek(SeekFrom::Start(resumed.unwrap_or(0)))?;
         Ok(Followed {
@@ -95,6 +91,10 @@ impl Followed {
     /// The size of the file, as far as it has been read.
     pub fn read_position(&self) -> u64 {
         self.lines.read_position()
+    }
+
+    pub fn size(&self) -> io::Result<u64> {
+        Ok(self.file.metadata()?.len())
     }
 
     /// Reads for one turn. Returns the whole entries, each with its offset.
@@ -148,7 +148,7 @@ impl Followed {
     /// Whether the file has lost bytes that were read. It also lets `head` grow with the file.
     fn was_rewritten(&mut self) -> io::Result<bool> {
         let head = read_head(&self.file)?;
-        if self.file.metadata()?.len() < self.read_position() || !head.starts_with(&self.head) {
+        if self.size()? < self.read_position() || !head.starts_with(&self.head) {
             return Ok(true);
         }
         if head.len() > self.head.len() {
@@ -160,17 +160,12 @@ impl Followed {
 
 pub fn warn_of_truncation(path: &str, rules: &Rules) {
     let text = format!(
-        "{path} was truncated or replaced, and is read from its start. The last lines of its former content may be missing. Rotation by renaming loses none."
+        "{path} was truncated or replaced, and is read from its start. The last lines of its former content may be missing. Rotate it by renaming."
     );
-    rules.health.warn("truncated", text);
+    rules.health.report_gap("truncated", text);
 }
 
-/// The hash has 53 bits, so that it survives JSON tools that read numbers as doubles.
-fn hash(head: &[u8]) -> i64 {
-    (xxh3_64(head) >> 11) as i64
-}
-
-fn identity(path: &str, head: &[u8]) -> SourceOffset {
-    let offset = SourceOffset::new([(FILE, path)]).with_number(HEAD_BYTES, head.len() as i64);
-    offset.with_number(HEAD_HASH, hash(head)).with_number(POSITION, 0)
+/// The offset at the start of a file.
+pub fn identity(path: &str, head: &[u8]) -> SourceOffset {
+    with_head(&SourceOffset::new([(FILE, path)]), head).with_number(POSITION, 0)
 }

@@ -2,6 +2,7 @@
 
 mod entries;
 mod followed;
+mod inventory;
 mod renamed;
 mod task;
 

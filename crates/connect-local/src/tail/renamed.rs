@@ -1,7 +1,7 @@
 //! Finds files that were rotated to a name that `paths` does not match, while the task did not have them open. Their last
 //! lines would be lost otherwise.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::os::unix::fs::DirEntryExt;
 use std::path::{Path, PathBuf};
 
@@ -19,15 +19,29 @@ pub struct Renamed {
     pub offset: SourceOffset,
 }
 
-/// The regular files of a folder, with their inodes.
-pub fn neighbours(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
-    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten().take(ENTRIES_MAX);
+/// The regular files of a folder and of its direct subfolders, such as logrotate's `olddir`, with their inodes.
+fn neighbours(folder: &Path) -> impl Iterator<Item = (u64, PathBuf)> + use<> {
+    let list = |folder: &Path| std::fs::read_dir(folder).into_iter().flatten().flatten();
+    let subfolders = list(folder).filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
+    let entries = list(folder).chain(subfolders.flat_map(move |entry| list(&entry.path()))).take(ENTRIES_MAX);
     let files = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()));
     files.map(|entry| (entry.ino(), entry.path()))
 }
 
+/// Looks for files by their inodes, and lists each folder only once.
+#[derive(Default)]
+pub struct Search(HashMap<PathBuf, HashMap<u64, PathBuf>>);
+
+impl Search {
+    pub fn find(&mut self, former: &Path, inode: u64) -> Option<PathBuf> {
+        let files =
+            self.0.entry(rotation_folder(former)).or_insert_with_key(|folder| neighbours(folder).collect());
+        files.get(&inode).cloned()
+    }
+}
+
 /// The folder in which the file at `path` is rotated. Behind a symbolic link, as Kubernetes has them, that is another one.
-pub fn rotation_folder(path: &Path) -> PathBuf {
+fn rotation_folder(path: &Path) -> PathBuf {
     match std::fs::read_link(path) {
         Ok(target) => folder_of(&folder_of(path).join(target)).to_owned(),
         Err(_) => folder_of(path).to_owned(),

@@ -16,7 +16,8 @@ use glob::Pattern;
 
 use super::entries::Rules;
 use super::followed::{self, Followed};
-use super::renamed::{self, Renamed};
+use super::inventory::{self, Inventory, Listed};
+use super::renamed::{self, Renamed, Search};
 use crate::encoding::Decoder;
 use crate::idle::Idle;
 
@@ -25,6 +26,8 @@ const OPEN_FILES_MAX: usize = 256;
 /// How long the offset of a closed file is kept after its last match. A scan can miss a file that is being renamed, and
 /// the stored offset may be older.
 const REMEMBERED: Duration = Duration::from_secs(900);
+/// A scan that is later than this follows a pause or an outage.
+const SCAN_DELAY_MAX: Duration = Duration::from_secs(5);
 const MATCHES_MAX: usize = 100_000;
 
 /// A device and an inode.
@@ -61,6 +64,8 @@ pub struct TailTask {
     has_scanned: bool,
     /// Files that no longer match, and wait to be read to their ends.
     renamed: Vec<Renamed>,
+    /// As of the last scan, which may be that of an earlier task.
+    inventory: Inventory,
     idle: Idle,
 }
 
@@ -76,7 +81,9 @@ impl SourceTask for TailTask {
             decoder: Decoder::for_files(&config, context.health()),
             health: context.health().clone(),
         };
+        let stored = context.offsets.get(&inventory::partition()).await?;
         Ok(TailTask {
+            inventory: stored.as_ref().and_then(inventory::parse).unwrap_or_default(),
             topic: config.string("topic").into(),
             host: rustix::system::uname().nodename().to_string_lossy().into_owned().into(),
             exclude: exclude.collect::<Result<_>>()?,
@@ -139,10 +146,12 @@ impl TailTask {
             self.renamed = renamed::while_down(self.config.list("paths"), &paths, &self.offsets).await?;
         }
         self.find_renamed(&ids);
+        self.find_missing(&found, now).await?;
+        let mut listed = self.list_matching(&found);
         found.retain(|(_, metadata)| self.needs_opening(metadata));
         found.sort_by_key(|(_, metadata)| metadata.modified().ok());
         let is_crowded = self.open.len() + self.renamed.len() + found.len() > OPEN_FILES_MAX;
-        let records = self.close_quiet_files(&ids, is_crowded, now)?;
+        let mut records = self.close_quiet_files(&ids, is_crowded, now)?;
         while self.open.len() < OPEN_FILES_MAX
             && let Some(renamed) = self.renamed.pop()
         {
@@ -153,6 +162,24 @@ impl TailTask {
                 warnings.extend(self.open_file(&path).await?);
             }
         }
+        for (id, file) in self.open.iter().filter(|(id, _)| !ids.contains(id)) {
+            listed.insert(Listed {
+                final_size: Some(file.size()?),
+                path: file.path.to_string(),
+                inode: id.1,
+            });
+        }
+        if listed != self.inventory {
+            records.push(SourceRecord::offset_only(&inventory::partition(), inventory::to_offset(&listed)));
+            self.inventory = listed;
+        }
+        self.show(warnings);
+        self.has_scanned = true;
+        Ok(records)
+    }
+
+    /// Replaces the warnings of the last scan.
+    fn show(&mut self, mut warnings: HashSet<String>) {
         for closed in self.closed.values().filter(|closed| closed.is_matching && closed.has_unfinished_line())
         {
             let path = followed::path_of(&closed.offset);
@@ -165,8 +192,81 @@ impl TailTask {
             self.rules.health.warn(warning, warning);
         }
         self.warnings = warnings;
-        self.has_scanned = true;
-        Ok(records)
+    }
+
+    /// The matching files that are still written, or not read to their ends.
+    fn list_matching(&self, found: &[(PathBuf, Metadata)]) -> Inventory {
+        let open: HashMap<_, _> = self.open.iter().map(|(id, file)| (*id, file.read_position())).collect();
+        let mut listed = Inventory::new();
+        for ((path, metadata), is_rotated) in found.iter().zip(inventory::find_rotated(found)) {
+            let id = id_of(metadata);
+            let read = open.get(&id).copied().or(self.closed.get(&id).map(|closed| closed.size));
+            if !is_rotated || read.unwrap_or(0) < metadata.len() {
+                let path = path.to_string_lossy().into_owned();
+                listed.insert(Listed { final_size: is_rotated.then_some(metadata.len()), path, inode: id.1 });
+            }
+        }
+        listed
+    }
+
+    /// Looks for the files of the inventory that have left their paths while they were not open.
+    async fn find_missing(&mut self, found: &[(PathBuf, Metadata)], now: Instant) -> Result<()> {
+        let matching: HashMap<u64, &PathBuf> =
+            found.iter().map(|(path, metadata)| (metadata.ino(), path)).collect();
+        let closed: HashMap<u64, &Closed> = self.closed.iter().map(|(id, closed)| (id.1, closed)).collect();
+        let is_on_time = self.has_scanned && now < self.scan_at + SCAN_DELAY_MAX;
+        let mut search = Search::default();
+        let mut missing = Vec::new();
+        for file in &self.inventory {
+            let former = Path::new(&file.path);
+            let present = matching.get(&file.inode).copied();
+            let closed = closed.get(&file.inode);
+            // A file that was idle a moment ago has hardly got new lines.
+            let was_idle = is_on_time && closed.is_some();
+            let is_open = || self.open.iter().any(|(id, _)| id.1 == file.inode);
+            if present.is_some_and(|path| path == former) || was_idle || is_open() || !self.is_wanted(former)
+            {
+                continue;
+            }
+            let offset = match closed {
+                Some(closed) => Some(closed.offset.clone()),
+                None => self
+                    .offsets
+                    .get(&followed::partition(former, file.inode)?)
+                    .await
+                    .map_err(Error::failed)?,
+            };
+            if file.final_size.is_some_and(|size| size <= offset.as_ref().map_or(0, followed::position_of)) {
+                continue;
+            }
+            let path = present.cloned().or_else(|| search.find(former, file.inode));
+            match path.filter(|path| file.is_at(path, offset.as_ref())) {
+                Some(_) if present.is_some() => {}
+                Some(path) => {
+                    let offset = offset.unwrap_or_else(|| followed::identity(&file.path, &[]));
+                    self.renamed.push(Renamed { path, offset });
+                }
+                None => missing.push(file.path.as_str()),
+            }
+        }
+        if let Some(first) = missing.first() {
+            let text = format!(
+                "Files were deleted, compressed or moved away while the task was not reading them, so their last lines may \
+                 be missing. Keep rotated files in their directory, and compress them later. The files: {}",
+                missing.join(", ")
+            );
+            self.rules.health.report_gap(&format!("missing {first}"), text);
+        }
+        Ok(())
+    }
+
+    /// Whether the present configuration selects the path.
+    fn is_wanted(&self, path: &Path) -> bool {
+        // The paths that a search returns may lack the pattern's leading dot.
+        let patterns = self.config.list("paths").iter().map(|pattern| pattern.trim_start_matches("./"));
+        let plain = path.strip_prefix(".").unwrap_or(path);
+        patterns.flat_map(Pattern::new).any(|pattern| pattern.matches_path(plain))
+            && !self.exclude.iter().any(|pattern| pattern.matches_path(path))
     }
 
     fn matches(&self, warnings: &mut HashSet<String>) -> Result<Vec<(PathBuf, Metadata)>> {
@@ -244,23 +344,20 @@ impl TailTask {
 
     /// Looks for the closed files that have stopped matching since the last scan.
     fn find_renamed(&mut self, matching: &HashSet<FileId>) {
-        let mut folders: HashMap<PathBuf, HashMap<u64, PathBuf>> = HashMap::new();
+        let mut search = Search::default();
         for (id, closed) in &mut self.closed {
             let was_matching = std::mem::replace(&mut closed.is_matching, matching.contains(id));
             if !was_matching || closed.is_matching {
                 continue;
             }
             let former = followed::path_of(&closed.offset);
-            let folder = renamed::rotation_folder(Path::new(&former));
-            let files =
-                folders.entry(folder).or_insert_with_key(|folder| renamed::neighbours(folder).collect());
-            if let Some(path) = files.remove(&id.1) {
+            if let Some(path) = search.find(Path::new(&former), id.1) {
                 self.renamed.push(Renamed { path, offset: closed.offset.clone() });
             } else if closed.has_unfinished_line() {
                 let text = format!(
                     "{former} no longer exists, and its last line was not sent because it had no line end."
                 );
-                self.rules.health.warn("unfinished", text);
+                self.rules.health.report_gap("unfinished", text);
             }
         }
     }
@@ -303,6 +400,9 @@ impl TailTask {
         };
         // During a run, a stored offset without a closed file is that of an inode that the file system has used again.
         let was_followed = !self.has_scanned || self.closed.get(&id).is_some_and(|closed| closed.is_matching);
+        // The same holds if the writer of this path had another file.
+        let is_predecessor =
+            |file: &Listed| file.final_size.is_none() && file.inode != id.1 && Path::new(&file.path) == path;
         let offset = match self.closed.remove(&id) {
             Some(closed) => Some(closed.offset),
             // A retriable error would lose the entries that this poll has read, so the task starts again instead.
@@ -313,6 +413,7 @@ impl TailTask {
         if was_followed
             && !file.has_resumed
             && offset.is_some_and(|offset| followed::path_of(&offset) == *file.path)
+            && !self.inventory.iter().any(is_predecessor)
         {
             followed::warn_of_truncation(&file.path, &self.rules);
         }

@@ -202,3 +202,20 @@ fn the_sink_commits_nothing_after_a_failed_write() {
         assert!(sink.commit().await.is_err());
     });
 }
+
+#[test]
+fn the_source_notices_another_file_with_a_line_end_at_its_offset() {
+    run(async {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        append(file.path(), "old\n".repeat(300) + "end\n");
+        let mut source = start(file.path(), &[]).await;
+        take(&mut source, 300).await;
+        source.restart().await.unwrap();
+        assert_eq!(take(&mut source, 1).await, ["end"]);
+        assert_warnings(&source, &[]);
+        source.restart().await.unwrap();
+        fs::write(file.path(), "top\n".to_owned() + &"new\n".repeat(400)).unwrap();
+        assert_eq!(take(&mut source, 1).await, ["top"]);
+        assert_warnings(&source, &["was replaced while the task was stopped"]);
+    });
+}

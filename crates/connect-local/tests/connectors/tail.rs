@@ -20,6 +20,11 @@ async fn take(source: &mut SourceTest, count: usize) -> Vec<String> {
     lines
 }
 
+async fn assert_idle(source: &mut SourceTest) {
+    let polled = source.poll().await.unwrap();
+    assert!(polled.iter().all(|item| item.record.is_none()), "{polled:?}");
+}
+
 #[test]
 fn a_rotation_while_the_task_is_down_loses_and_doubles_nothing() {
     run(async {
@@ -36,7 +41,7 @@ fn a_rotation_while_the_task_is_down_loses_and_doubles_nothing() {
         append(&log, "d\n");
         source.crash().await.unwrap();
         assert_eq!(take(&mut source, 3).await, ["b", "c", "d"]);
-        assert_eq!(source.poll().await.unwrap(), []);
+        assert_idle(&mut source).await;
     });
 }
 
@@ -131,7 +136,7 @@ fn a_file_is_read_to_its_end_under_a_name_that_does_not_match() {
         assert_eq!(take(&mut source, 1).await, ["b"]);
         // Each empty poll waits longer than the idle time, so the files are closed.
         for _ in 0..4 {
-            assert_eq!(source.poll().await.unwrap(), []);
+            assert_idle(&mut source).await;
         }
         append(&log, "while closed\n");
         fs::rename(&log, folder.path().join("app.log.2")).unwrap();
@@ -139,7 +144,7 @@ fn a_file_is_read_to_its_end_under_a_name_that_does_not_match() {
         assert_eq!(take(&mut source, 2).await, ["c", "while closed"]);
         source.restart().await.unwrap();
         for _ in 0..2 {
-            assert_eq!(source.poll().await.unwrap(), []);
+            assert_idle(&mut source).await;
         }
         assert_warnings(&source, &[]);
     });
@@ -151,7 +156,7 @@ fn the_status_names_a_pattern_without_files_and_a_line_in_pieces() {
         let folder = tempfile::tempdir().unwrap();
         let mut source =
             start(folder.path(), "*.log", &[("record.max.bytes", "16"), ("encoding", "GBK")]).await;
-        assert_eq!(source.poll().await.unwrap(), []);
+        assert_idle(&mut source).await;
         assert_warnings(&source, &["no file matches"]);
         append(&folder.path().join("app.log"), [b"a", &b"\xd6\xd0".repeat(9)[..], b"\n"].concat());
         assert_eq!(take(&mut source, 2).await, ["a中中中中中中中", "中中"]);
@@ -176,8 +181,70 @@ fn a_file_behind_a_link_is_read_to_its_end_after_a_rotation() {
         source.crash().await.unwrap();
         assert_eq!(take(&mut source, 2).await, ["b", "c"]);
         for _ in 0..4 {
-            assert_eq!(source.poll().await.unwrap(), []);
+            assert_idle(&mut source).await;
         }
         assert_warnings(&source, &["until it gets a line end"]);
+    });
+}
+
+#[test]
+fn a_file_that_leaves_while_the_task_is_down_is_read_or_reported() {
+    for (first_lines, target, expected, warnings) in [
+        (1, "logs/old/app.log.1", &["last", "new"][..], &[][..]),
+        (0, "logs/old/app.log.1", &["last", "new"], &[]),
+        (1, "elsewhere", &["new"], &["moved away"]),
+    ] {
+        run(async {
+            let folder = tempfile::tempdir().unwrap();
+            fs::create_dir_all(folder.path().join("logs/old")).unwrap();
+            let log = folder.path().join("logs/app.log");
+            append(&log, "first\n".repeat(first_lines));
+            let mut source = start(folder.path(), "logs/*.log*", &[]).await;
+            take(&mut source, first_lines).await;
+            assert_idle(&mut source).await;
+            source.restart().await.unwrap();
+            append(&log, "last\n");
+            fs::rename(&log, folder.path().join(target)).unwrap();
+            append(&log, "new\n");
+            assert_eq!(take(&mut source, expected.len()).await, expected);
+            assert_warnings(&source, warnings);
+        });
+    }
+}
+
+/// Each rotation deletes the oldest file, whose inode the new one may get.
+#[test]
+fn only_a_rotation_that_deletes_unread_lines_gives_a_warning() {
+    testkit::fuzzing::each_seed(12, |random| {
+        run(async {
+            let folder = tempfile::tempdir().unwrap();
+            let log = folder.path().join("app.log");
+            let rotated = folder.path().join("app.log.1");
+            append(&log, "start\n");
+            let pattern = if random.one_in(2) { "app.log" } else { "app.log*" };
+            let idle = if random.one_in(2) { "1" } else { "60000" };
+            let mut source = start(folder.path(), pattern, &[("close.idle.ms", idle)]).await;
+            take(&mut source, 1).await;
+            for round in 0..6 {
+                if random.one_in(2) {
+                    source.restart().await.unwrap();
+                }
+                let lines = [format!("{round} last"), format!("{round} new")];
+                append(&log, format!("{}\n", lines[0]));
+                fs::rename(&log, &rotated).unwrap();
+                append(&log, format!("{}\n", lines[1]));
+                assert_eq!(take(&mut source, 2).await, lines);
+                for _ in 0..random.below(3) {
+                    assert_idle(&mut source).await;
+                }
+                assert_warnings(&source, &[]);
+            }
+            source.restart().await.unwrap();
+            append(&log, "lost\n");
+            fs::remove_file(&log).unwrap();
+            append(&log, "after\n");
+            assert_eq!(take(&mut source, 1).await, ["after"]);
+            assert_warnings(&source, &["may be missing"]);
+        });
     });
 }
