@@ -222,5 +222,9 @@ fn the_points_of_wkb_are_read_back_and_damaged_wkb_does_not_panic() {
         assert_eq!(shapes::points(&wkb), Some(points));
         assert_eq!(shapes::points(&wkb[..wkb.len() - 1]), None);
         shapes::points(&mutate(&wkb, random));
+        shapes::with_srid(&mutate(&wkb, random), 1);
+        let extended = shapes::with_srid(&wkb, 4326).unwrap();
+        assert_eq!(extended.len(), wkb.len() + 4);
+        assert_eq!(shapes::with_srid(&extended, 0), Some(wkb));
     });
 }

@@ -12,7 +12,10 @@ use crate::database::{Kind, Literal, write_hex};
 impl Renderer<'_> {
     pub(super) fn nested(self, value: &Value, form: &Form, kind: &Kind, out: &mut String) -> Result<()> {
         match (value, kind) {
-            (Value::Array(items), Kind::Array(kind)) => self.array(items, form, kind, ',', out),
+            (Value::Array(items), Kind::Array(kind)) => {
+                let delimiter = if **kind == Kind::Geometry { ':' } else { ',' };
+                self.array(items, form, kind, delimiter, out)
+            }
             (Value::Array(items), Kind::Boxes) => self.array(items, form, &Kind::Shape, ';', out),
             (_, Kind::Hstore) => {
                 let mut json = String::new();

@@ -170,14 +170,20 @@ impl Renderer<'_> {
             return Ok(Literal::Text(out));
         }
         out.clear();
+        let with_srid = |wkb: &[u8], srid| {
+            shapes::with_srid(wkb, srid).ok_or_else(|| Error::data("the geometry's WKB is too short"))
+        };
         match (kind, wkb) {
             (Kind::Shape, _) => return Err(Error::data("the geometry is none of PostgreSQL's own shapes")),
             // This is how MySQL stores a geometry.
             (Kind::Geometry, Value::Bytes(wkb)) if self.dialect == Dialect::MySql => {
-                return Ok(Literal::Bytes([&srid.to_le_bytes()[..], wkb].concat().into()));
+                return Ok(Literal::Bytes([&srid.to_le_bytes()[..], &with_srid(wkb, 0)?].concat().into()));
             }
+            // A `geography` does not read `SRID=` before hexadecimal digits.
+            (Kind::Geometry, Value::Bytes(wkb)) if srid == 0 => write_hex(wkb, out),
+            (Kind::Geometry, Value::Bytes(wkb)) => write_hex(&with_srid(wkb, srid)?, out),
             // PostGIS reads this text, also from a column that the sink has created without it.
-            (Kind::Geometry | Kind::Text(_) | Kind::LongText(_), Value::Bytes(wkb)) => {
+            (Kind::Text(_) | Kind::LongText(_), Value::Bytes(wkb)) => {
                 let _ = write!(out, "SRID={srid};");
                 write_hex(wkb, out);
             }

@@ -1,4 +1,4 @@
-//! Writes Debezium's forms of PostgreSQL's own geometric types as the text that PostgreSQL reads.
+//! Writes Debezium's forms of PostgreSQL's own geometric types as the text that PostgreSQL reads, and adapts WKB.
 
 use std::fmt::Write;
 
@@ -11,6 +11,8 @@ pub const OUTLINES: [&str; 4] = ["box", "lseg", "path", "polygon"];
 /// The codes of shapes in WKB.
 const LINE_STRING: u32 = 2;
 const POLYGON: u32 = 3;
+/// PostGIS sets this bit of the code if an SRID follows it.
+const HAS_SRID: u32 = 0x2000_0000;
 
 /// The type among [`OUTLINES`] of the value, or of an array's first item that has one.
 pub fn outline_type(value: &Value) -> Option<&'static str> {
@@ -78,6 +80,19 @@ pub fn points(wkb: &[u8]) -> Option<Vec<[f64; 2]>> {
     let (pairs, []) = numbers.as_chunks::<2>() else { return None };
     let read = if is_little_endian { f64::from_le_bytes } else { f64::from_be_bytes };
     (pairs.len() == count as usize).then(|| pairs.iter().map(|pair| pair.map(read)).collect())
+}
+
+/// The same WKB with this SRID inside, as PostGIS extends the format, or without one if it is 0.
+pub fn with_srid(wkb: &[u8], srid: u32) -> Option<Vec<u8>> {
+    let (&order, rest) = wkb.split_first()?;
+    let (&code, rest) = rest.split_first_chunk()?;
+    let code = if order == 1 { u32::from_le_bytes(code) } else { u32::from_be_bytes(code) };
+    let body = if code & HAS_SRID == 0 { rest } else { rest.get(4..)? };
+    let bytes = if order == 1 { u32::to_le_bytes } else { u32::to_be_bytes };
+    Some(match srid {
+        0 => [&[order][..], &bytes(code & !HAS_SRID), body].concat(),
+        _ => [&[order][..], &bytes(code | HAS_SRID), &bytes(srid), body].concat(),
+    })
 }
 
 fn write_points(points: &[[f64; 2]], (open, close): (&str, &str), out: &mut String) -> Option<()> {
