@@ -47,6 +47,16 @@ impl Calendar {
         Calendar { zone: self.zone.clone(), is_hybrid: false }
     }
 
+    /// The zone's name, unless it is a fixed offset.
+    pub fn zone_name(&self) -> Option<&str> {
+        self.zone.as_ref()?.iana_name()
+    }
+
+    /// The minutes that the zone is ahead of UTC now. `None` if the zone is UTC.
+    pub fn current_offset_minutes(&self) -> Option<i32> {
+        Some(self.zone.as_ref()?.to_offset(Timestamp::now()).seconds() / 60)
+    }
+
     pub fn wall(&self, instant: i128) -> i128 {
         let Some(zone) = &self.zone else { return instant };
         instant + i128::from(zone.to_offset(nearest(instant)).seconds()) * SECOND
@@ -168,6 +178,11 @@ pub fn write_time(micros: i128, out: &mut String) {
         let _ = write!(out, ".{fraction:06}");
         out.truncate(out.trim_end_matches('0').len());
     }
+}
+
+/// `+05:30`
+pub fn offset_text(minutes: i32) -> String {
+    format!("{}{:02}:{:02}", if minutes < 0 { '-' } else { '+' }, minutes.abs() / 60, minutes.abs() % 60)
 }
 
 /// Reads nothing, `Z`, or `+02[:30[:15]]`.

@@ -1,9 +1,10 @@
 //! A connection to any of the databases. After a retriable error its owner drops it.
 
 use bytes::Bytes;
-use connect_api::Result;
+use connect_api::{Health, Result};
 
 use super::{Address, Column, Dialect, Script, mysql, postgres, sqlite};
+use crate::calendar::Calendar;
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Purpose {
@@ -95,6 +96,40 @@ impl Connection {
             Connection::Sqlite(_) => {}
         }
         Ok(())
+    }
+
+    /// Makes `now()` give the time of the calendar's zone. Call it before each transaction, because offsets change.
+    pub async fn set_zone(&mut self, calendar: &Calendar, health: &Health) -> Result<()> {
+        let Some(minutes) = calendar.current_offset_minutes() else { return Ok(()) };
+        if self.offset_minutes() == Some(minutes) {
+            return Ok(());
+        }
+        let outcome = match self {
+            Connection::Postgres(session) => session.set_zone(calendar.zone_name(), minutes).await,
+            Connection::MySql(session) => session.set_offset(minutes).await,
+            Connection::Sqlite(_) => Ok(()),
+        };
+        match outcome {
+            // MariaDB's offsets end at +13:00.
+            Err(error) if !error.is_retriable() => {
+                let warning = format!(
+                    "The database refuses the connector's time zone: {error}. Values are copied correctly, but now() \
+                     in defaults, triggers and queries is in another zone. Convert it explicitly there."
+                );
+                health.warn("session zone", warning);
+                Ok(())
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// How far the session is ahead of UTC, if it has a zone.
+    pub fn offset_minutes(&self) -> Option<i32> {
+        match self {
+            Connection::Postgres(session) => session.offset_minutes,
+            Connection::MySql(session) => session.offset_minutes,
+            Connection::Sqlite(_) => None,
+        }
     }
 
     /// Runs the statements until one fails. The error is of the kind `Data` if the database refuses a row.

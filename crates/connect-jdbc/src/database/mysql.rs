@@ -9,30 +9,52 @@ use mysql_async::prelude::Queryable;
 use mysql_async::{BinaryProtocol, Conn, QueryResult, Row, Value};
 
 use super::{Cell, Column, Dialect, Purpose};
+use crate::calendar::offset_text;
 
 /// A trigger signals an error.
 const SIGNALLED: u16 = 1644;
 const BINARY_CHARACTER_SET: u16 = 63;
 /// The server waits for a reader whose Kafka is slow.
-const FOR_READING: &str = "SET net_write_timeout = 3600";
+const FOR_READING: &str = "net_write_timeout = 3600";
+/// The server's defaults must neither cut a result, nor hold a reader in one snapshot.
+const FOR_ALL: &str = "sql_select_limit = 18446744073709551615, autocommit = 1";
 /// The server neither cuts a value to fit, nor replaces the key 0 by a new number.
-const FOR_WRITING: &str =
-    "SET sql_mode = CONCAT_WS(',', NULLIF(@@sql_mode, ''), 'STRICT_ALL_TABLES', 'NO_AUTO_VALUE_ON_ZERO')";
+const ADDED_MODES: [&str; 2] = ["STRICT_ALL_TABLES", "NO_AUTO_VALUE_ON_ZERO"];
+/// These modes change values, types, assignments, or the text of `SHOW CREATE TABLE`.
+const REMOVED_MODES: &str = "ANSI ANSI_QUOTES DB2 EMPTY_STRING_IS_NULL MAXDB MSSQL MYSQL323 MYSQL40 NO_FIELD_OPTIONS \
+    ORACLE POSTGRESQL SIMULTANEOUS_ASSIGNMENT";
 
 pub struct Session {
     connection: Conn,
     limit: Duration,
     packet_bytes_max: usize,
+    pub offset_minutes: Option<i32>,
 }
 
 impl Session {
     pub async fn open(options: &Options, purpose: Purpose) -> Result<Session> {
         let connection = options.connect().await?;
-        let mut session = Session { connection, limit: options.answer_timeout, packet_bytes_max: usize::MAX };
-        session.run(if purpose == Purpose::Read { FOR_READING } else { FOR_WRITING }).await?;
-        let answer = session.texts("SELECT @@max_allowed_packet").await?;
-        session.packet_bytes_max = answer.concat().concat().parse().unwrap_or(usize::MAX);
+        let mut session = Session {
+            connection,
+            limit: options.answer_timeout,
+            packet_bytes_max: usize::MAX,
+            offset_minutes: None,
+        };
+        let answer = session.texts("SELECT @@max_allowed_packet, @@sql_mode LIMIT 1").await?.concat();
+        let [packet_bytes_max, modes] = answer.as_slice() else {
+            return Err(Error::failed("the server does not tell its settings"));
+        };
+        session.packet_bytes_max = packet_bytes_max.parse().unwrap_or(usize::MAX);
+        let own = if purpose == Purpose::Read { FOR_READING.to_owned() } else { for_writing(modes) };
+        session.run(&format!("SET {FOR_ALL}, {own}")).await?;
         Ok(session)
+    }
+
+    /// Unlike a zone's name, an offset needs no time zone tables, and gives each `TIMESTAMP` a text of its own.
+    pub async fn set_offset(&mut self, minutes: i32) -> Result<()> {
+        self.run(&format!("SET time_zone = '{}'", offset_text(minutes))).await?;
+        self.offset_minutes = Some(minutes);
+        Ok(())
     }
 
     pub async fn run(&mut self, statements: &str) -> Result<()> {
@@ -69,12 +91,28 @@ impl Session {
     pub async fn next_row(&mut self) -> Result<Option<Vec<Cell>>> {
         // The connection remembers the unfinished result.
         let mut result = QueryResult::<BinaryProtocol>::new(&mut self.connection);
-        Ok(within(self.limit, result.next()).await?.map(|row| cells(row).collect()))
+        let Some(row) = within(self.limit, result.next()).await? else { return Ok(None) };
+        let Some(minutes) = self.offset_minutes else { return Ok(Some(cells(row).collect())) };
+        let columns = row.columns();
+        // The server gives an instant in the session's zone, and does not say so.
+        let with_offset = |(cell, column): (Cell, &mysql_async::Column)| match cell {
+            Cell::Bytes(text) if column.column_type() == ColumnType::MYSQL_TYPE_TIMESTAMP => {
+                Cell::Bytes([&text[..], offset_text(minutes).as_bytes()].concat().into())
+            }
+            cell => cell,
+        };
+        Ok(Some(cells(row).zip(columns.iter()).map(with_offset).collect()))
     }
 
     pub async fn close(self) {
         let _ = within(Duration::from_secs(1), self.connection.disconnect()).await;
     }
+}
+
+fn for_writing(modes: &str) -> String {
+    let is_kept = |mode: &&str| !mode.is_empty() && !REMOVED_MODES.split(' ').any(|removed| removed == *mode);
+    let modes: Vec<&str> = modes.split(',').filter(is_kept).chain(ADDED_MODES).collect();
+    format!("sql_mode = {}", Dialect::MySql.text(&modes.join(",")))
 }
 
 fn cells(row: Row) -> impl Iterator<Item = Cell> {

@@ -6,6 +6,7 @@ use connect_api::{Error, Result};
 use connect_db_connections::postgres::{self, Connection, IS_NOT_NULL, Options};
 
 use super::{Cell, Column, Dialect};
+use crate::calendar::offset_text;
 
 /// Two rows of a statement have equal keys; a row is too large for an index; a trigger raises an exception.
 const REFUSALS: [&str; 3] = ["21000", "54000", "P0001"];
@@ -14,15 +15,40 @@ pub struct Session {
     connection: Connection,
     /// The statement that starts the transaction of a query.
     begin: String,
+    /// Behind a pooler, what follows the other settings of each transaction.
+    local_zone: String,
+    pub offset_minutes: Option<i32>,
 }
 
 impl Session {
     pub async fn open(options: &Options) -> Result<Session> {
-        Ok(Session { connection: Connection::connect(options).await?, begin: "BEGIN".to_owned() })
+        Ok(Session {
+            connection: Connection::connect(options).await?,
+            begin: "BEGIN".to_owned(),
+            local_zone: String::new(),
+            offset_minutes: None,
+        })
     }
 
     pub fn set_isolation(&mut self, level: &str) {
         self.begin = format!("BEGIN ISOLATION LEVEL {level}");
+    }
+
+    /// The offset serves if the zone has no name that the server knows.
+    pub async fn set_zone(&mut self, name: Option<&str>, minutes: i32) -> Result<()> {
+        let is_local = self.connection.local_settings().is_some();
+        let setting =
+            |zone: &str| format!("set_config('TimeZone', {}, {is_local})", Dialect::Postgres.text(zone));
+        // POSIX counts offsets westward.
+        let fixed = format!("UTC{}", offset_text(-minutes));
+        let mut call = setting(name.unwrap_or(&fixed));
+        if self.connection.query(&format!("SELECT {call}")).await.is_err() {
+            call = setting(&fixed);
+            self.connection.query(&format!("SELECT {call}")).await?;
+        }
+        self.local_zone = format!(", {call}");
+        self.offset_minutes = Some(minutes);
+        Ok(())
     }
 
     pub async fn run(&mut self, statements: &str) -> Result<()> {
@@ -68,6 +94,7 @@ impl Session {
         else {
             return self.connection.query(sql).await;
         };
+        let settings = format!("{settings}{}", self.local_zone);
         // An isolation level must be chosen before the first `SELECT`.
         if ["BEGIN", "START TRANSACTION"].iter().any(|begin| sql.starts_with(begin)) {
             return self.connection.query(&format!("{sql}; {settings}")).await.map(|_| Vec::new());

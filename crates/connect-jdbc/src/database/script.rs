@@ -7,6 +7,7 @@ use connect_api::{Error, Result};
 use rusqlite::types::Value as Bound;
 
 use super::{Dialect, Kind};
+use crate::calendar::Calendar;
 
 const BYTES_WANTED: usize = 512 << 10;
 /// SQLite allows 32766 parameters in a statement, and 2000 columns in a row.
@@ -28,6 +29,8 @@ pub enum Literal<'a> {
 pub struct Script {
     pub dialect: Dialect,
     pub text: String,
+    /// How far the session is ahead of UTC, if it has a zone.
+    pub offset_minutes: Option<i32>,
     /// The values that no literal of SQLite gives exactly: floats, and text with a NUL.
     pub(super) bound: Vec<Bound>,
     /// For each finished statement, where it ends in `text`.
@@ -36,7 +39,7 @@ pub struct Script {
 
 impl Script {
     pub fn new(dialect: Dialect) -> Script {
-        Script { dialect, text: String::new(), bound: Vec::new(), ends: Vec::new() }
+        Script { dialect, text: String::new(), offset_minutes: None, bound: Vec::new(), ends: Vec::new() }
     }
 
     /// A value as the text of a literal, for statements that cannot have parameters.
@@ -152,9 +155,25 @@ impl Script {
                 return Err(Error::data("the column holds numbers, and the text is not a number"));
             }
             Dialect::MySql if kind.is_number() => self.sql(text.trim()),
+            _ if matches!(kind, Kind::Timestamp { is_instant: true, .. }) => self.instant(text),
             dialect => dialect.write_text(text, &mut self.text),
         }
         Ok(())
+    }
+
+    /// An instant without an offset is in UTC, whatever zone the session has.
+    fn instant(&mut self, text: &str) {
+        let lacks_offset = || Calendar::default().parse(text).is_some_and(|written| written.offset.is_none());
+        match (self.offset_minutes, self.dialect) {
+            (Some(minutes), Dialect::MySql) if lacks_offset() => {
+                self.dialect.write_text(text, &mut self.text);
+                let _ = write!(self.text, "+INTERVAL {minutes} MINUTE");
+            }
+            (Some(_), dialect) if lacks_offset() => {
+                dialect.write_text(&format!("{text} +00"), &mut self.text)
+            }
+            (_, dialect) => dialect.write_text(text, &mut self.text),
+        }
     }
 
     fn bind(&mut self, value: Bound) {

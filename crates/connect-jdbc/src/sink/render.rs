@@ -134,7 +134,7 @@ impl Renderer<'_> {
             (Form::Date { .. }, _) => calendar.write_date(micros.div_euclid(DAY) as i64, out),
             (Form::Time { is_utc: true, .. }, _) => calendar::write_time(calendar.shift_time(micros, 1), out),
             (Form::Time { .. } | Form::Duration, _) => calendar::write_time(micros, out),
-            // MySQL's session is in UTC.
+            // MariaDB reads no offset, so the script moves the time to the session's zone.
             (_, Kind::Timestamp { is_instant: true, .. }) => {
                 let offset = if self.dialect == Dialect::Postgres { "+00" } else { "" };
                 calendar.write_timestamp(

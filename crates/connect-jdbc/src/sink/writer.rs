@@ -51,6 +51,8 @@ impl Writer {
 
     pub async fn put(&mut self, records: &[SinkRecord], context: &SinkContext) -> Result<()> {
         let (mut steps, mut refused) = (Vec::with_capacity(records.len()), Vec::new());
+        self.connection.set_zone(&self.settings.calendar, context.health()).await?;
+        self.statements.script.offset_minutes = self.connection.offset_minutes();
         self.planner.begin_batch();
         for record in records {
             match self.plan(record).await {
