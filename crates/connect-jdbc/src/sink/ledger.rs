@@ -3,6 +3,7 @@
 //! A transaction first locks the row of each of its partitions, and skips the records before the stored offset. So
 //! neither a restart, nor a commit whose answer was lost, nor a task that has lost its partition writes a record twice.
 //! A refused record has a row too: after a crash it must be reported again, and not be taken as written.
+//! A record with a known offset that is newer than all known records shows that its topic was recreated.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +16,10 @@ use crate::database::{Connection, Dialect, Purpose, Script};
 const KEY: [&str; 4] = ["connector", "topic", "kafka_partition", "refused_offset"];
 /// The `refused_offset` of the row that has a partition's `next_offset`.
 const POSITION: i64 = -1;
+/// These rows have the greatest timestamp of the partition's records, and the offset up to which that holds. A worker
+/// of an older release moves only the position.
+const NEWEST: i64 = -2;
+const NEWEST_END: i64 = -3;
 
 #[derive(PartialEq)]
 pub enum Fate {
@@ -24,10 +29,13 @@ pub enum Fate {
 }
 
 /// A partition of the open transaction.
+#[derive(Default)]
 struct Span {
     first: i64,
     end: i64,
     stored: i64,
+    newest_ms: i64,
+    newest_end: i64,
     refused: BTreeSet<i64>,
 }
 
@@ -59,15 +67,15 @@ impl Ledger {
         self.spans.clear();
         for run in records.chunk_by(|one, other| one.origin.partition == other.origin.partition) {
             let (Some(first), Some(last)) = (run.first(), run.last()) else { continue };
-            let new = Span { first: first.origin.offset, end: 0, stored: 0, refused: BTreeSet::new() };
+            let new = Span { first: first.origin.offset, ..Span::default() };
             self.spans.entry(first.origin.partition.clone()).or_insert(new).end = last.origin.offset + 1;
         }
         let (mut script, mut conditions) = (Script::new(self.dialect), vec!["1 = 0".to_owned()]);
         for (partition, span) in &self.spans {
-            script.statement(&self.upsert(partition, POSITION, 0, "refused_offset"));
+            script.statement(&self.upsert(partition, &[(POSITION, 0)], "refused_offset"));
             let (place, first, last) = (self.place(partition), span.first, span.end - 1);
             conditions.push(format!(
-                "({place} AND (refused_offset = {POSITION} OR refused_offset BETWEEN {first} AND {last}))"
+                "({place} AND (refused_offset < 0 OR refused_offset BETWEEN {first} AND {last}))"
             ));
         }
         connection.run(&script).await?;
@@ -82,6 +90,28 @@ impl Ledger {
                     Error::failed("the table of offsets has a row that the sink did not write")
                 })?;
             }
+        }
+        self.check_timestamps(connection, records).await
+    }
+
+    /// Forgets the partitions of recreated topics, and notes the timestamps of the records.
+    async fn check_timestamps(&mut self, connection: &mut Connection, records: &[SinkRecord]) -> Result<()> {
+        for run in records.chunk_by(|one, other| one.origin.partition == other.origin.partition) {
+            let partition = &run[0].origin.partition;
+            let deletion = self.deletion(partition);
+            let Some(span) = self.spans.get_mut(partition) else { continue };
+            let mut known = run.iter().take_while(|record| record.origin.offset < span.newest_end);
+            if known.any(|record| record.record.timestamp > Some(span.newest_ms)) {
+                tracing::warn!(
+                    "The topic {} was recreated: forgetting the offset of its partition {}",
+                    partition.topic,
+                    partition.partition
+                );
+                *span = Span { first: span.first, end: span.end, ..Span::default() };
+                connection.execute(&deletion).await?;
+            }
+            span.newest_ms =
+                run.iter().filter_map(|record| record.record.timestamp).fold(span.newest_ms, i64::max);
         }
         Ok(())
     }
@@ -109,10 +139,19 @@ impl Ledger {
                     span.stored
                 );
             }
-            script.statement(&self.upsert(partition, POSITION, span.end.max(span.stored), "next_offset"));
+            let rows = [
+                (POSITION, span.end.max(span.stored)),
+                (NEWEST, span.newest_ms),
+                (NEWEST_END, span.end.max(span.newest_end)),
+            ];
+            script.statement(&self.upsert(partition, &rows, "next_offset"));
         }
         for record in refused {
-            script.statement(&self.upsert(&record.origin.partition, record.origin.offset, 0, "next_offset"));
+            script.statement(&self.upsert(
+                &record.origin.partition,
+                &[(record.origin.offset, 0)],
+                "next_offset",
+            ));
         }
         connection.run(&script).await
     }
@@ -124,18 +163,29 @@ impl Ledger {
             .get_mut(&TopicPartition { topic: topic.as_str().into(), partition: partition.parse().ok()? })?;
         match refused.parse().ok()? {
             POSITION => span.stored = next.parse().ok()?,
+            NEWEST => span.newest_ms = next.parse().ok()?,
+            NEWEST_END => span.newest_end = next.parse().ok()?,
             offset => drop(span.refused.insert(offset)),
         }
         Some(())
     }
 
-    fn upsert(&self, partition: &TopicPartition, refused: i64, next: i64, updated: &str) -> String {
-        let (topic, conflict) =
-            (self.dialect.text(&partition.topic), self.dialect.on_conflict(&KEY, &[updated]));
+    /// Each row is a `refused_offset` and a `next_offset`.
+    fn upsert(&self, partition: &TopicPartition, rows: &[(i64, i64)], updated: &str) -> String {
+        let key =
+            format!("{}, {}, {}", self.connector, self.dialect.text(&partition.topic), partition.partition);
+        let rows: Vec<String> =
+            rows.iter().map(|(refused, next)| format!("({key}, {refused}, {next})")).collect();
         format!(
-            "INSERT INTO {} VALUES ({}, {topic}, {}, {refused}, {next}){conflict}",
-            self.table, self.connector, partition.partition
+            "INSERT INTO {} VALUES {}{}",
+            self.table,
+            rows.join(","),
+            self.dialect.on_conflict(&KEY, &[updated])
         )
+    }
+
+    fn deletion(&self, partition: &TopicPartition) -> String {
+        format!("DELETE FROM {} WHERE {}", self.table, self.place(partition))
     }
 
     fn place(&self, partition: &TopicPartition) -> String {
@@ -155,9 +205,7 @@ pub async fn forget(settings: &Settings, offsets: &SinkOffsetChanges) -> Result<
     let mut connection = Connection::open(&settings.address, Purpose::Write).await?;
     if let Some(ledger) = Ledger::open(settings, &mut connection).await? {
         for partition in offsets.keys() {
-            connection
-                .execute(&format!("DELETE FROM {} WHERE {}", ledger.table, ledger.place(partition)))
-                .await?;
+            connection.execute(&ledger.deletion(partition)).await?;
         }
     }
     connection.close().await;

@@ -202,3 +202,15 @@ fn each_form_of_the_placeholder_keeps_the_column() -> Result<()> {
         Ok(())
     })
 }
+
+#[test]
+fn stored_offsets_skip_a_replay_but_not_a_recreated_topic() -> Result<()> {
+    let file = File::new("CREATE TABLE t (id, word)");
+    let config = file.config(&[("table.name.format", "t"), ("offsets.table.name", "offsets")]);
+    for ids in [&[2, 3, 1][..], &[2, 3], &[4], &[4, 5]] {
+        let records = ids.iter().map(|&id| Record { timestamp: Some(id.into()), ..record(id, Some("x")) });
+        run(async { SinkTest::start::<ConfluentSink>(&config).await?.put(records).await })?;
+    }
+    assert_eq!(file.rows("SELECT id FROM t").concat(), [2, 3, 1, 4, 5].map(Integer));
+    Ok(())
+}
