@@ -3,7 +3,7 @@
 use connect_api::{Error, Result};
 use connect_db_connections::postgres::HIDES_ROWS;
 
-use super::{Column, Connection, Dialect, TableName};
+use super::{Column, Connection, Dialect, MANAGED, TableName};
 use crate::calendar::Calendar;
 
 const POSTGRES_TYPE: &str = "CASE c.relkind WHEN 'r' THEN 'TABLE' WHEN 'p' THEN 'PARTITIONED TABLE' \
@@ -22,6 +22,13 @@ pub struct Listed {
 pub struct Table {
     pub table_type: String,
     pub columns: Vec<Column>,
+}
+
+/// A primary key or a unique index.
+pub struct UniqueKey {
+    pub columns: Vec<String>,
+    /// The index has only the start of a column.
+    pub has_prefix: bool,
 }
 
 pub struct Abilities {
@@ -68,17 +75,43 @@ impl Connection {
             let is = |place: usize| flags.get(place).is_some_and(|flag| flag == "t" || flag == "1");
             let column = Column::new(dialect, name, type_name, is(0));
             // A domain keeps its own name, so that the sink does not take it for a type that it may widen.
-            let type_name = flags.get(4).unwrap_or(type_name).clone();
+            let type_name = flags.get(7).unwrap_or(type_name).clone();
             Some(Column {
                 type_name,
                 is_counter: is(1),
                 is_always_identity: is(2),
                 is_computed: is(3),
+                has_default: is(4),
+                is_primary: is(5),
+                is_managed: is(6),
                 ..column
             })
         };
         let columns = rows.iter().filter_map(column).collect();
         Ok(rows.first().and_then(|row| row.first()).map(|kind| Table { table_type: kind.clone(), columns }))
+    }
+
+    /// The unique keys of a table of MySQL.
+    pub async fn unique_keys(&mut self, name: &TableName) -> Result<Vec<UniqueKey>> {
+        let query = format!(
+            "SELECT index_name, column_name, sub_part FROM information_schema.statistics \
+             WHERE {} AND non_unique = 0 ORDER BY index_name",
+            mysql_place(name)
+        );
+        let key = |parts: &[Vec<String>]| UniqueKey {
+            columns: parts.iter().filter_map(|part| part.get(1).cloned()).collect(),
+            has_prefix: parts.iter().filter_map(|part| part.get(2)).any(|length| !length.is_empty()),
+        };
+        Ok(self.texts(&query).await?.chunk_by(|one, other| one.first() == other.first()).map(key).collect())
+    }
+
+    /// Whether names that differ only in case mean one table.
+    pub async fn folds_table_names(&mut self) -> Result<bool> {
+        Ok(match self.dialect() {
+            Dialect::Postgres => false,
+            Dialect::MySql => self.texts("SELECT @@lower_case_table_names").await?.concat() != ["0"],
+            Dialect::Sqlite => true,
+        })
     }
 
     /// Whether row-level security may hide rows of the table from the user.
@@ -125,31 +158,41 @@ impl Connection {
     }
 }
 
+/// The condition for a table in `information_schema`.
+fn mysql_place(name: &TableName) -> String {
+    let database = name.namespace().map_or("DATABASE()".to_owned(), |name| Dialect::MySql.text(name));
+    format!("table_schema = {database} AND table_name = {}", Dialect::MySql.text(name.table()))
+}
+
 /// For each column: the table's type, the name, the type, and whether it is nullable, a counter, always an identity,
-/// and computed.
+/// computed, with a default, in the primary key, and managed.
 fn columns_query(dialect: Dialect, name: &TableName) -> String {
     let table = dialect.text(name.table());
     match dialect {
         Dialect::Postgres => format!(
             "SELECT {POSTGRES_TYPE}, a.attname, CASE t.typtype WHEN 'd' THEN format_type(t.typbasetype, t.typtypmod) \
                ELSE format_type(a.atttypid, a.atttypmod) END, NOT a.attnotnull, a.attidentity <> '', \
-               a.attidentity = 'a', a.attgenerated <> '', format_type(a.atttypid, a.atttypmod) \
+               a.attidentity = 'a', a.attgenerated <> '', a.atthasdef, \
+               EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND a.attnum = ANY (indkey)), \
+               col_description(c.oid, a.attnum) LIKE '%{MANAGED}%', format_type(a.atttypid, a.atttypmod) \
              FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid JOIN pg_type t ON t.oid = a.atttypid \
              WHERE c.oid = to_regclass({}) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
             dialect.text(&name.quoted(dialect))
         ),
         Dialect::MySql => {
-            let database = name.namespace().map_or("DATABASE()".to_owned(), |name| dialect.text(name));
-            let place = format!("table_schema = {database} AND table_name = {table}");
+            let place = mysql_place(name);
             format!(
                 "SELECT (SELECT {MYSQL_TYPE} FROM information_schema.tables WHERE {place}), column_name, column_type, \
-                   is_nullable = 'YES', extra LIKE '%auto_increment%', 0, COALESCE(generation_expression, '') <> '' \
+                   is_nullable = 'YES', extra LIKE '%auto_increment%', 0, COALESCE(generation_expression, '') <> '', \
+                   column_default IS NOT NULL, column_key = 'PRI', column_comment LIKE '%{MANAGED}%' \
                  FROM information_schema.columns WHERE {place} ORDER BY ordinal_position"
             )
         }
         Dialect::Sqlite => format!(
             "SELECT (SELECT upper(type) FROM pragma_table_list({table})), name, type, NOT (\"notnull\" OR counts), \
-               counts, 0, hidden > 1 \
+               counts, 0, hidden > 1, dflt_value IS NOT NULL, pk > 0, \
+               instr((SELECT sql FROM sqlite_schema s WHERE s.type = 'table' AND s.name = {table} COLLATE NOCASE), \
+                 printf('\"%w\" /* {MANAGED} */', name)) > 0 \
              FROM (SELECT *, pk = 1 AND max(pk) OVER () = 1 AND upper(type) = 'INTEGER' AS counts \
                FROM pragma_table_xinfo({table})) ORDER BY cid"
         ),

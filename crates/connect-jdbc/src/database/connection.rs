@@ -90,7 +90,7 @@ impl Connection {
         match self {
             Connection::Postgres(session) => session.set_isolation(level),
             Connection::MySql(session) => {
-                session.run(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")).await?
+                session.run(&format!("SET SESSION TRANSACTION ISOLATION LEVEL {level}")).await?;
             }
             // SQLite is always serializable.
             Connection::Sqlite(_) => {}
@@ -133,10 +133,12 @@ impl Connection {
     }
 
     /// Runs the statements until one fails. The error is of the kind `Data` if the database refuses a row.
-    pub async fn run(&mut self, script: &Script) -> Result<()> {
+    ///
+    /// Within a transaction, returns the rows that each statement has matched. A `SELECT` of MySQL gives its value.
+    pub async fn run(&mut self, script: &Script) -> Result<Vec<u64>> {
         match self {
             Connection::Postgres(session) => session.run(&script.text).await,
-            Connection::MySql(session) => session.run(&script.text).await,
+            Connection::MySql(session) => session.run_counted(&script.text, script.statement_count()).await,
             Connection::Sqlite(session) => session.run(script),
         }
     }
@@ -144,7 +146,7 @@ impl Connection {
     pub async fn execute(&mut self, statement: &str) -> Result<()> {
         let mut script = Script::new(self.dialect());
         script.statement(statement);
-        self.run(&script).await
+        self.run(&script).await.map(drop)
     }
 
     /// All rows of a short result, as text.

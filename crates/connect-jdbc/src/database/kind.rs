@@ -2,6 +2,9 @@
 
 use super::Dialect;
 
+/// The comment of the columns that the sink creates. Users' databases store it, so it must not change.
+pub const MANAGED: &str = "barnabas:managed";
+
 #[derive(Clone, Debug, PartialEq)]
 pub enum Kind {
     Boolean,
@@ -47,6 +50,8 @@ pub struct Column {
     pub name: String,
     /// The type as the database spells it.
     pub type_name: String,
+    /// The same, but a domain has the type that it is made of.
+    pub base_type: String,
     pub kind: Kind,
     pub is_nullable: bool,
     /// The database numbers the rows in this column.
@@ -55,6 +60,10 @@ pub struct Column {
     pub is_always_identity: bool,
     /// The database computes the column from others, so it cannot be written.
     pub is_computed: bool,
+    pub has_default: bool,
+    pub is_primary: bool,
+    /// The column has the comment [`MANAGED`]: the sink has chosen its type, and not a user.
+    pub is_managed: bool,
 }
 
 impl Column {
@@ -62,11 +71,15 @@ impl Column {
         Column {
             name: name.to_owned(),
             type_name: type_name.to_owned(),
+            base_type: type_name.to_ascii_lowercase(),
             kind: Kind::parse(dialect, type_name),
             is_nullable,
             is_counter: false,
             is_always_identity: false,
             is_computed: false,
+            has_default: false,
+            is_primary: false,
+            is_managed: false,
         }
     }
 }

@@ -12,9 +12,9 @@ mod script;
 mod sqlite;
 
 pub use address::Address;
-pub use catalog::{Abilities, Listed, Table};
+pub use catalog::{Abilities, Listed, Table, UniqueKey};
 pub use connection::{Cell, Connection, Purpose};
 pub use dialect::Dialect;
-pub use kind::{Column, Kind, find_column};
+pub use kind::{Column, Kind, MANAGED, find_column};
 pub use names::TableName;
 pub use script::{Literal, Script, write_hex};

@@ -58,14 +58,30 @@ impl Session {
     }
 
     pub async fn run(&mut self, statements: &str) -> Result<()> {
+        self.run_counted(statements, 0).await.map(drop)
+    }
+
+    /// Returns a number for each of the first `count` statements: its value, or else the rows that it has matched.
+    pub async fn run_counted(&mut self, statements: &str, count: usize) -> Result<Vec<u64>> {
         // The server would close the connection.
         if statements.len() + 16 > self.packet_bytes_max {
             return Err(Error::data(
                 "the row is larger than the server's max_allowed_packet. Raise that variable",
             ));
         }
-        let call = async { Ok(self.connection.query_drop(statements).await) };
-        within(self.limit, call).await?.map_err(|why| match server_code(&why) {
+        let call = async {
+            let mut result = self.connection.query_iter(statements).await?;
+            let mut numbers = Vec::with_capacity(count);
+            for _ in 0..count {
+                let mut number = result.affected_rows();
+                while let Some(row) = result.next().await? {
+                    number = cells(row).find_map(|cell| cell.as_i64()).unwrap_or(0).unsigned_abs();
+                }
+                numbers.push(number);
+            }
+            result.drop_result().await.map(|()| numbers)
+        };
+        within(self.limit, async { Ok(call.await) }).await?.map_err(|why| match server_code(&why) {
             Some(SIGNALLED) => Error::data(error(why)),
             _ => error(why),
         })

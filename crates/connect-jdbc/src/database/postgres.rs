@@ -3,7 +3,7 @@
 //! Nothing outlasts a transaction in the server's session, so a pooler may hand each transaction to another one.
 
 use connect_api::{Error, Result};
-use connect_db_connections::postgres::{self, Connection, IS_NOT_NULL, Options};
+use connect_db_connections::postgres::{self, Connection, IS_NOT_NULL, Options, Reply};
 
 use super::{Cell, Column, Dialect};
 use crate::calendar::offset_text;
@@ -51,9 +51,9 @@ impl Session {
         Ok(())
     }
 
-    pub async fn run(&mut self, statements: &str) -> Result<()> {
-        match self.query(statements).await {
-            Ok(_) => Ok(()),
+    pub async fn run(&mut self, statements: &str) -> Result<Vec<u64>> {
+        match self.row_counts(statements).await {
+            Ok(counts) => Ok(counts),
             Err(error) if error.code().is_some_and(|code| REFUSALS.contains(&code)) => {
                 Err(Error::data(error))
             }
@@ -86,6 +86,21 @@ impl Session {
 
     pub async fn close(self) {
         self.connection.close().await;
+    }
+
+    async fn row_counts(&mut self, statements: &str) -> postgres::Result<Vec<u64>> {
+        let mut counts = Vec::new();
+        if !self.connection.in_transaction() {
+            return self.query(statements).await.map(|_| counts);
+        }
+        self.connection.start_query(statements)?;
+        loop {
+            match self.connection.next().await? {
+                Reply::Complete(count) => counts.push(count),
+                Reply::Ready => return Ok(counts),
+                Reply::Columns(_) | Reply::Row(_) => {}
+            }
+        }
     }
 
     /// Behind a pooler, a request that starts a transaction also applies the settings.

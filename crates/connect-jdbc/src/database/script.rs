@@ -67,6 +67,10 @@ impl Script {
         self.end_statement();
     }
 
+    pub fn statement_count(&self) -> usize {
+        self.ends.len()
+    }
+
     pub fn is_full(&self) -> bool {
         self.text.len() >= BYTES_WANTED || self.bound.len() >= BOUND_WANTED
     }
@@ -138,6 +142,10 @@ impl Script {
         match self.dialect {
             Dialect::Postgres => self.number(format_args!("{number}"), kind),
             Dialect::MySql if number.is_finite() => self.number(format_args!("{number:e}"), kind),
+            // SQLite's own text of a float can lack digits.
+            Dialect::Sqlite if number.is_finite() && kind.is_text() => {
+                self.number(format_args!("{number:?}"), kind)
+            }
             Dialect::Sqlite if !number.is_nan() => self.bind(Bound::Real(number)),
             _ => return Err(Error::data(format_args!("the database cannot store the number {number}"))),
         }

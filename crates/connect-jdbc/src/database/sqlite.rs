@@ -75,15 +75,18 @@ impl Session {
         Ok(Session { connection: options.open(purpose)?, options: options.clone(), pieces: None })
     }
 
-    pub fn run(&mut self, script: &Script) -> Result<()> {
-        let (mut start, mut bound) = (0, script.bound.iter());
+    pub fn run(&mut self, script: &Script) -> Result<Vec<u64>> {
+        let mut start = 0;
+        let mut bound = script.bound.iter();
+        let mut counts = Vec::new();
         for &end in &script.ends {
             let mut statement = self.connection.prepare(&script.text[start..end]).map_err(error)?;
             let count = statement.parameter_count();
-            statement.execute(params_from_iter(bound.by_ref().take(count))).map_err(error)?;
+            let changed = statement.execute(params_from_iter(bound.by_ref().take(count))).map_err(error)?;
+            counts.push(changed as u64);
             start = end;
         }
-        Ok(())
+        Ok(counts)
     }
 
     pub fn texts(&mut self, query: &str) -> Result<Vec<Vec<String>>> {

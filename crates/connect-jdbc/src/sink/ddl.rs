@@ -6,12 +6,12 @@
 use connect_api::{Error, ErrorKind, Result};
 
 use super::event::Event;
+use super::evolution::{self, Change};
 use super::fields::Field;
-use super::plan::{self, Target};
-use super::render::Renderer;
+use super::plan::{self, Plan, Target};
 use super::settings::Settings;
-use super::{types, widening};
-use crate::database::{Abilities, Column, Connection, Dialect, Kind, Script, TableName};
+use super::{alter, types, widening};
+use crate::database::{Abilities, Column, Connection, Dialect, Kind, MANAGED, Script, Table, TableName};
 
 pub struct Ddl<'a> {
     pub settings: &'a Settings,
@@ -54,6 +54,37 @@ impl Ddl<'_> {
         self.unlock(outcome).await
     }
 
+    /// Makes the sink's own columns hold the plan's schema. Returns whether the table has changed.
+    pub async fn evolve(&mut self, table: &Table, plan: &Plan, is_write: bool) -> Result<bool> {
+        if !table.columns.iter().any(|column| column.is_managed) {
+            return Ok(false);
+        }
+        let settings = self.settings;
+        let abilities = self.connection.abilities().await?;
+        let mut has_changed = false;
+        for (wanted, _) in evolution::changes(settings, &abilities, table, plan, is_write) {
+            self.lock().await?;
+            let outcome = async {
+                let Some(table) = self.connection.table(self.name).await? else { return Ok(()) };
+                let changes = evolution::changes(settings, &abilities, &table, plan, is_write);
+                match changes.iter().find(|(column, _)| column.name == wanted.name) {
+                    Some((column, change)) => self.alter(column, change).await,
+                    None => Ok(()),
+                }
+            };
+            let outcome = outcome.await;
+            match self.unlock(outcome).await {
+                Ok(()) => has_changed = true,
+                Err(error) if error.is_retriable() => return Err(error),
+                // The values may fit anyway, and those that do not are refused one by one.
+                Err(error) => {
+                    tracing::warn!("Cannot widen the column {} of {}: {error}", wanted.name, self.name)
+                }
+            }
+        }
+        Ok(has_changed)
+    }
+
     /// If the database refuses, as it does for a column in a view or a foreign key, the record is refused.
     pub async fn widen(
         &mut self,
@@ -76,8 +107,7 @@ impl Ddl<'_> {
             else {
                 return Ok(());
             };
-            let statement = self.retype(column, &wider).await?;
-            self.change(&statement).await
+            self.alter(column, &Change::Type(wider)).await
         };
         let outcome = outcome.await;
         self.unlock(outcome).await.map_err(|error| {
@@ -100,7 +130,13 @@ impl Ddl<'_> {
         if !keys.is_empty() {
             parts.push(format!("PRIMARY KEY ({})", keys.join(", ")));
         }
-        Ok(format!("CREATE TABLE {} ({}){}", self.quoted(), parts.join(", "), dialect.table_options()))
+        let comments: String = fields.iter().map(|field| self.comment(field)).collect();
+        Ok(format!(
+            "CREATE TABLE {} ({}){}{comments}",
+            self.quoted(),
+            parts.join(", "),
+            dialect.table_options()
+        ))
     }
 
     fn add(&self, abilities: &Abilities, field: &Field) -> Result<String> {
@@ -110,14 +146,32 @@ impl Ddl<'_> {
                 field.name
             )));
         }
-        Ok(format!("ALTER TABLE {} ADD {}", self.quoted(), self.definition(abilities, field)?))
+        Ok(format!(
+            "ALTER TABLE {} ADD {}{}",
+            self.quoted(),
+            self.definition(abilities, field)?,
+            self.comment(field)
+        ))
+    }
+
+    /// PostgreSQL needs another statement for a column's comment.
+    fn comment(&self, field: &Field) -> String {
+        if self.settings.dialect != Dialect::Postgres {
+            return String::new();
+        }
+        format!("; COMMENT ON COLUMN {}.{} IS '{MANAGED}'", self.quoted(), self.column_name(field))
     }
 
     fn definition(&self, abilities: &Abilities, field: &Field) -> Result<String> {
         let (dialect, type_name) =
             (self.settings.dialect, types::column_type(self.settings, abilities, field));
         let required = if field.is_key || !field.schema.is_optional() { " NOT NULL" } else { "" };
-        let definition = format!("{} {type_name}{required}", self.column_name(field));
+        let name = self.column_name(field);
+        let definition = match dialect {
+            Dialect::Postgres => format!("{name} {type_name}{required}"),
+            Dialect::MySql => format!("{name} {type_name}{required} COMMENT '{MANAGED}'"),
+            Dialect::Sqlite => format!("{name} /* {MANAGED} */ {type_name}{required}"),
+        };
         let Some(default) = field.schema.default_value().filter(|_| !field.is_key) else {
             return Ok(definition);
         };
@@ -125,7 +179,8 @@ impl Ddl<'_> {
             "timestamptz" => Kind::Timestamp { digits: 6, is_instant: true },
             name => Kind::parse(dialect, name),
         };
-        let (renderer, mut buffer) = (Renderer { dialect, calendar: &self.settings.calendar }, String::new());
+        let renderer = self.settings.renderer();
+        let mut buffer = String::new();
         let constant =
             Script::constant(dialect, &renderer.literal(default, &field.form, &kind, &mut buffer)?, &kind)?;
         // MariaDB stores a default's expression as text, in which it would not escape this literal's backslashes.
@@ -145,25 +200,11 @@ impl Ddl<'_> {
         })
     }
 
-    async fn retype(&mut self, column: &Column, wider: &str) -> Result<String> {
-        let (table, name) = (self.quoted(), self.settings.dialect.name(&column.name));
-        if self.settings.dialect == Dialect::Postgres {
-            return Ok(format!("ALTER TABLE {table} ALTER {name} TYPE {wider}"));
+    async fn alter(&mut self, column: &Column, change: &Change) -> Result<()> {
+        for statement in alter::statements(self.connection, self.name, column, change).await? {
+            self.change(&statement).await?;
         }
-        // MySQL drops what the statement does not repeat: the default, the collation, AUTO_INCREMENT, the comment.
-        let created = self.connection.texts(&format!("SHOW CREATE TABLE {table}")).await?.concat().concat();
-        let start = format!("{name} {}", column.type_name);
-        let rest = created.lines().find_map(|line| line.trim_start().strip_prefix(&start));
-        let rest = rest.ok_or_else(|| Error::failed("SHOW CREATE TABLE does not have its definition"))?;
-        let sign = if column.type_name.contains("unsigned") && wider.starts_with("decimal") {
-            " unsigned"
-        } else {
-            ""
-        };
-        Ok(format!(
-            "ALTER TABLE {table} MODIFY {name} {wider}{sign}{}",
-            rest.strip_suffix(',').unwrap_or(rest)
-        ))
+        Ok(())
     }
 
     async fn change(&mut self, statement: &str) -> Result<()> {

@@ -2,7 +2,7 @@
 
 use connect_api::{Error, Result, Schema, SinkRecord, Struct, Value};
 
-use super::omissions::Omission;
+use super::losses::{Loss, Losses};
 use super::settings::Settings;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -24,18 +24,21 @@ pub struct Event<'a> {
 
 impl<'a> Event<'a> {
     /// `None` if the record is skipped.
-    pub fn new(record: &'a SinkRecord, settings: &Settings) -> Result<Option<Event<'a>>> {
+    pub fn new(
+        record: &'a SinkRecord,
+        settings: &Settings,
+        losses: &mut Losses,
+    ) -> Result<Option<Event<'a>>> {
         let data = &record.record.value;
         let bare = |action| Event { record, action, row: &Value::Null, row_schema: None, source: None };
         let name =
             data.schema.as_ref().and_then(Schema::name).filter(|_| settings.is_debezium).unwrap_or_default();
         let event = match &data.value {
             Value::Null if settings.deletes => bare(Action::Delete),
-            Value::Null if settings.is_debezium => {
-                settings.warnings.warn(Omission::Delete, &record.record.topic);
+            Value::Null if settings.is_debezium || settings.config.boolean("handle.tombstone") => {
+                losses.add(Loss::Delete, &record.record.topic, 1);
                 return Ok(None);
             }
-            Value::Null if settings.config.boolean("handle.tombstone") => return Ok(None),
             Value::Null => {
                 return Err(Error::data(
                     "the record has no value. Set delete.enabled=true, or filter such records out",
@@ -46,12 +49,10 @@ impl<'a> Event<'a> {
                 let source = member(envelope, "source").as_struct();
                 match (member(envelope, "op").as_str(), member(envelope, "after")) {
                     (Some("d"), _) if settings.deletes => Event { source, ..bare(Action::Delete) },
-                    (Some("t"), _) if settings.config.boolean("truncate.enabled") => {
-                        Event { source, ..bare(Action::Truncate) }
-                    }
+                    (Some("t"), _) if settings.truncates => Event { source, ..bare(Action::Truncate) },
                     (Some(operation @ ("d" | "t")), _) => {
-                        let omission = if operation == "d" { Omission::Delete } else { Omission::Truncate };
-                        settings.warnings.warn(omission, &record.record.topic);
+                        let loss = if operation == "d" { Loss::Delete } else { Loss::Truncate };
+                        losses.add(loss, &record.record.topic, 1);
                         return Ok(None);
                     }
                     (Some("m"), _) => return Ok(None),
@@ -78,6 +79,13 @@ impl<'a> Event<'a> {
         // A tombstone has no source to name its table. The delete event before it has done the work.
         let is_lost = data.value.is_null() && settings.table_format.contains("${source.");
         Ok((!is_lost).then_some(event))
+    }
+
+    /// The full name of the table that a change event comes from.
+    pub fn source_table(&self) -> Option<String> {
+        let source = self.source?;
+        let parts = ["db", "schema", "table"].into_iter().filter_map(|part| member(source, part).as_str());
+        Some(parts.collect::<Vec<_>>().join("."))
     }
 
     /// Replaces each `${source.field}`.

@@ -153,7 +153,7 @@ impl Ledger {
                 "next_offset",
             ));
         }
-        connection.run(&script).await
+        connection.run(&script).await.map(drop)
     }
 
     fn note(&mut self, row: &[String]) -> Option<()> {

@@ -2,19 +2,25 @@
 //!
 //! A record becomes an `event`. Its schemas and the table give a `plan`, for which `ddl` may first change the table.
 //! `statements` writes the events as SQL, and `writer` runs it, in one transaction for each `put`.
+//! `fit` decides whether a column keeps a value. `evolution` widens columns for schemas, and `widening` for values.
 
+mod alter;
 mod ddl;
 mod event;
+mod evolution;
 mod fields;
+pub(crate) mod fit;
 pub(crate) mod form;
+mod key_guard;
 pub(crate) mod keys;
 mod ledger;
+mod losses;
 mod nested;
-mod omissions;
 mod placeholder;
 mod plan;
 mod planner;
 pub(crate) mod render;
+mod routes;
 mod settings;
 pub(crate) mod shapes;
 mod statements;

@@ -1,17 +1,83 @@
 //! How the records of one shape are written to their table.
 
-use connect_api::{Error, Result};
+use std::sync::Arc;
 
+use connect_api::{Error, Result, Type, Value};
+
+use super::evolution;
 use super::fields::Field;
+use super::fit::{Capacity, Fit};
 use super::form::Form;
+use super::render::Renderer;
 use super::settings::{Mode, Settings};
-use crate::database::{Column, Dialect, Table, TableName, find_column};
+use crate::database::{Column, Dialect, Kind, Literal, Table, TableName, find_column};
 
 /// A field and its column.
 pub struct Target {
     pub field: Field,
     pub column: Column,
     pub quoted: String,
+    pub capacity: Capacity,
+    /// The kind that decides how a literal is spelled.
+    pub spelling: Kind,
+    /// The column and its table, for the status.
+    pub place: Arc<str>,
+}
+
+impl Target {
+    fn new(settings: &Settings, table: &TableName, mut field: Field, column: &Column) -> Result<Target> {
+        let dialect = settings.dialect;
+        // `timestamp.fields.list` has the last word.
+        if !settings.is_debezium && field.form == Form::of(&field.schema) {
+            field.form = Form::bare(&field.schema, &column.kind, dialect).unwrap_or(field.form);
+        }
+        if evolution::respells_key(dialect, column, &field) {
+            return Err(Error::data(format_args!(
+                "the type of the key {} has changed, and SQLite would not match its old values. Convert the table manually",
+                column.name
+            )));
+        }
+        let capacity = Capacity::of(dialect, column);
+        let is_integer =
+            matches!(field.form, Form::Plain(Type::Int8 | Type::Int16 | Type::Int32 | Type::Int64));
+        let is_quoted = match (dialect, &column.kind) {
+            // Another task may have widened the key to text, in which a bare 420 would also match `00420`.
+            (Dialect::MySql, Kind::Integer { .. }) => column.is_managed && field.is_key && is_integer,
+            (Dialect::Sqlite, _) => capacity == Capacity::Any,
+            _ => false,
+        };
+        Ok(Target {
+            field,
+            column: column.clone(),
+            quoted: dialect.name(&column.name),
+            capacity,
+            spelling: if is_quoted { Kind::Text(None) } else { column.kind.clone() },
+            place: format!("{} of {table}", column.name).into(),
+        })
+    }
+
+    /// How the column holds a value with this literal.
+    pub fn fit(&self, renderer: Renderer<'_>, value: &Value, literal: &Literal<'_>) -> Fit {
+        match (&self.column.kind, value) {
+            (Kind::Array(kind), Value::Array(_)) => self.fit_item(renderer, value, &self.field.form, kind),
+            (Kind::Array(_), _) => Fit::Exact,
+            _ => self.capacity.fit(literal),
+        }
+    }
+
+    /// An array is as exact as its worst item.
+    fn fit_item(&self, renderer: Renderer<'_>, value: &Value, form: &Form, kind: &Kind) -> Fit {
+        if let (Value::Array(items), Form::Array(form)) = (value, form) {
+            return items
+                .iter()
+                .map(|item| self.fit_item(renderer, item, form, kind))
+                .max()
+                .unwrap_or(Fit::Exact);
+        }
+        renderer
+            .literal(value, form, kind, &mut String::new())
+            .map_or(Fit::Exact, |item| self.capacity.fit(&item))
+    }
 }
 
 pub struct Plan {
@@ -23,13 +89,18 @@ pub struct Plan {
     /// `INSERT INTO table (columns) VALUES `, and what follows the rows.
     pub head: String,
     pub tail: String,
+    /// The tail counts in `key_guard::SIMILAR_KEYS`.
+    pub counts_similar_keys: bool,
+    pub is_view: bool,
+    /// The table, for the status.
+    pub place: Arc<str>,
 }
 
 impl Plan {
     pub fn new(settings: &Settings, name: &TableName, table: &Table, fields: &[Field]) -> Result<Plan> {
         let (dialect, missing) = (settings.dialect, missing(settings, table, fields));
         if !missing.is_empty() {
-            let key = if settings.is_debezium { "schema.evolution=basic" } else { "auto.evolve=true" };
+            let key = settings.evolution_setting();
             let names = missing.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
             return Err(Error::data(format_args!(
                 "the table lacks the columns {names}. Add them, or set {key}"
@@ -45,17 +116,21 @@ impl Plan {
                 )));
             }
             if field.is_key || !column.is_computed {
-                let mut field = field.clone();
-                // `timestamp.fields.list` has the last word.
-                if !settings.is_debezium && field.form == Form::of(&field.schema) {
-                    field.form = Form::bare(&field.schema, &column.kind, dialect).unwrap_or(field.form);
-                }
-                targets.push(Target { field, column: column.clone(), quoted: dialect.name(&column.name) });
+                targets.push(Target::new(settings, name, field.clone(), column)?);
             }
         }
         let key_count = targets.iter().filter(|target| target.field.is_key).count();
-        let (quoted, head, tail) = (name.quoted(dialect), String::new(), String::new());
-        let mut plan = Plan { table: name.clone(), quoted, targets, key_count, head, tail };
+        let mut plan = Plan {
+            table: name.clone(),
+            quoted: name.quoted(dialect),
+            targets,
+            key_count,
+            head: String::new(),
+            tail: String::new(),
+            counts_similar_keys: false,
+            is_view: table.table_type == "VIEW",
+            place: name.to_string().into(),
+        };
         plan.head = format!("{}VALUES ", plan.insert(dialect, plan.inserted()));
         if settings.mode == Mode::Upsert {
             plan.tail = dialect.on_conflict(&names(plan.keys().iter()), &names(plan.updated()));
@@ -90,13 +165,7 @@ pub fn missing<'a>(settings: &Settings, table: &Table, fields: &'a [Field]) -> V
 }
 
 fn column_of<'a>(settings: &Settings, table: &'a Table, field: &Field) -> Option<&'a Column> {
-    table.columns.get(find_column(&table.columns, &shortened(settings, &field.name))?)
-}
-
-/// PostgreSQL cuts a name after 63 bytes.
-fn shortened(settings: &Settings, name: &str) -> String {
-    let end = if settings.dialect == Dialect::Postgres { name.floor_char_boundary(63) } else { name.len() };
-    settings.fold(&name[..end])
+    table.columns.get(find_column(&table.columns, &settings.stored_name(&field.name))?)
 }
 
 fn names<'a>(targets: impl Iterator<Item = &'a Target>) -> Vec<&'a str> {

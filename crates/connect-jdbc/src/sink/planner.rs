@@ -4,22 +4,29 @@
 use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use connect_api::{Error, ErrorKind, Result, Schema};
 
 use super::ddl::Ddl;
 use super::event::{Action, Event};
+use super::fields::{self, Field};
 use super::plan::{self, Plan};
-use super::settings::{KeyMode, Settings};
-use super::{fields, widening};
-use crate::database::{Connection, Table};
+use super::settings::{KeyMode, Mode, Settings};
+use super::{key_guard, widening};
+use crate::database::{Connection, Dialect, Table};
 
 const PLANS_MAX: usize = 2000;
+/// A user may change a table's types and keys while the task runs.
+const PLAN_LIFETIME: Duration = Duration::from_secs(60);
 
 /// All that a plan depends on.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Shape {
     topic: Arc<str>,
+    original_topic: Arc<str>,
+    /// Only a sink that truncates needs it.
+    source_table: Option<String>,
     action: Action,
     key: Option<Schema>,
     row: Option<Schema>,
@@ -35,6 +42,7 @@ pub struct Planner {
     plans: HashMap<Shape, Planned, foldhash::fast::RandomState>,
     /// The columns that the database has refused to widen in this batch, and why.
     refused: Vec<(String, Error)>,
+    expiry: Option<Instant>,
     buffer: String,
 }
 
@@ -43,6 +51,16 @@ impl Planner {
     pub fn begin_batch(&mut self) {
         self.refused.clear();
         self.plans.retain(|_, planned| matches!(planned, Ok(Some(_))));
+        let now = Instant::now();
+        if self.expiry.is_none_or(|expiry| expiry <= now) {
+            self.forget();
+            self.expiry = Some(now + PLAN_LIFETIME);
+        }
+    }
+
+    /// Makes the next events look at their tables again.
+    pub fn forget(&mut self) {
+        self.plans.clear();
     }
 
     pub async fn plan(
@@ -110,7 +128,15 @@ fn shape(settings: &Settings, event: &Event<'_>) -> Result<Shape> {
         );
     }
     let key = record.key.schema.clone().filter(|_| settings.key_mode == KeyMode::RecordKey);
-    Ok(Shape { topic: record.topic.clone(), action: event.action, key, row: event.row_schema.cloned(), more })
+    Ok(Shape {
+        topic: record.topic.clone(),
+        original_topic: event.record.origin.partition.topic.clone(),
+        source_table: if settings.truncates { event.source_table() } else { None },
+        action: event.action,
+        key,
+        row: event.row_schema.cloned(),
+        more,
+    })
 }
 
 /// Also returns whether the table has changed.
@@ -120,6 +146,7 @@ async fn make(
     event: &Event<'_>,
 ) -> Result<(Option<Plan>, bool)> {
     let name = settings.table_name(&event.fill(&settings.table_of_topic(&event.record.record.topic))?);
+    settings.routes.borrow_mut().note(settings, &name, event);
     let made = async {
         let fields = fields::choose(settings, event)?;
         if name
@@ -146,7 +173,9 @@ async fn make(
         match table {
             Some(table) => {
                 check_type(settings, &table)?;
-                Ok((Some(Plan::new(settings, &name, &table, &fields)?), changes))
+                let ddl = Ddl { settings, connection, name: &name };
+                let (plan, has_evolved) = for_table(ddl, &table, &fields, is_write).await?;
+                Ok((Some(plan), changes || has_evolved))
             }
             None if settings.creates && !is_write => Ok((None, false)),
             None => {
@@ -156,6 +185,25 @@ async fn make(
         }
     };
     made.await.map_err(|error| error.context(format_args!("table {name}")))
+}
+
+/// The plan for a table that has all columns, and whether one of them was widened.
+async fn for_table(
+    mut ddl: Ddl<'_>,
+    table: &Table,
+    fields: &[Field],
+    is_write: bool,
+) -> Result<(Plan, bool)> {
+    let settings = ddl.settings;
+    let mut plan = Plan::new(settings, ddl.name, table, fields)?;
+    let has_evolved = settings.widens && ddl.evolve(table, &plan, is_write).await?;
+    if has_evolved && let Some(table) = ddl.connection.table(ddl.name).await? {
+        plan = Plan::new(settings, ddl.name, &table, fields)?;
+    }
+    if is_write && settings.mode == Mode::Upsert && settings.dialect == Dialect::MySql {
+        key_guard::install(&mut plan, &ddl.connection.unique_keys(ddl.name).await?, &settings.health);
+    }
+    Ok((plan, has_evolved))
 }
 
 fn check_type(settings: &Settings, table: &Table) -> Result<()> {
@@ -192,7 +240,8 @@ mod tests {
             let origin = Origin { partition, offset: 0, timestamp_type: TimestampType::CreateTime };
             SinkRecord { record: Record::new("t".into(), value).with_key(1i64), origin, raw: None }
         });
-        let [delete, write] = [&delete, &write].map(|record| Event::new(record, &settings).unwrap().unwrap());
+        let [delete, write] = [&delete, &write]
+            .map(|record| Event::new(record, &settings, &mut Default::default()).unwrap().unwrap());
         run(async {
             let mut connection = Connection::open(&settings.address, Purpose::Write).await?;
             let mut planner = Planner::default();

@@ -7,7 +7,9 @@ use connect_api::bigdecimal::ToPrimitive;
 use connect_api::{Decimal, Error, Result, Struct, Value};
 
 use super::event::member;
+use super::fit::fraction_digits;
 use super::form::Form;
+use super::losses::Loss;
 use super::shapes;
 use crate::calendar::{self, Calendar, DAY, INFINITY, MINUS_INFINITY};
 use crate::database::{Dialect, Kind, Literal, write_hex};
@@ -72,14 +74,54 @@ impl Renderer<'_> {
         Ok(Literal::Text(out))
     }
 
-    fn temporal<'a>(
-        self,
-        value: &'a Value,
-        form: &Form,
-        kind: &Kind,
-        out: &'a mut String,
-    ) -> Option<Literal<'a>> {
-        let number = match (form, value) {
+    /// What the literal itself lacks of the value.
+    pub(super) fn loss(self, value: &Value, form: &Form, kind: &Kind) -> Option<Loss> {
+        match (form, value) {
+            (Form::Array(form), Value::Array(items)) => {
+                let kind = if let Kind::Array(item) = kind { &**item } else { &Kind::Other };
+                items.iter().find_map(|item| self.loss(item, form, kind))
+            }
+            (Form::Nested, Value::Struct(fields)) => fields
+                .iter()
+                .find_map(|(field, value)| self.loss(value, &Form::of(&field.schema), &Kind::Other)),
+            (Form::Geometry, Value::Struct(parts)) if matches!(kind, Kind::Binary(_)) => {
+                let Value::Bytes(wkb) = member(parts, "wkb") else { return None };
+                let srid = member(parts, "srid").as_i64()? as u32;
+                (shapes::with_srid(wkb, srid)?.len() > wkb.len()).then_some(Loss::Srid)
+            }
+            (Form::ZonedTimestamp, _) if kind.is_text() => None,
+            (Form::Time { .. } | Form::Timestamp { .. } | Form::ZonedTimestamp, _) => {
+                self.temporal_loss(value, form, kind)
+            }
+            _ => None,
+        }
+    }
+
+    fn temporal_loss(self, value: &Value, form: &Form, kind: &Kind) -> Option<Loss> {
+        let is_nanos =
+            matches!(form, Form::Time { unit_nanos: 1, .. } | Form::Timestamp { unit_nanos: 1, .. });
+        let micros = match (self.number_of(value, form), value.as_str()) {
+            (Some(number), _) if is_nanos && number % 1000 != 0 => return Some(Loss::Fraction),
+            (Some(number), _) => micros_of_number(number, form),
+            (None, Some(text)) if fraction_digits(text) > 6 => return Some(Loss::Fraction),
+            (None, text) => self.micros_of_text(text?, form)?,
+        };
+        if self.dialect == Dialect::Sqlite && kind.is_number() {
+            return (micros % 1000 != 0).then_some(Loss::Fraction);
+        }
+        let calendar = self.calendar;
+        let read_back = match (form, matches!(kind, Kind::Timestamp { is_instant: true, .. })) {
+            (Form::Timestamp { is_wall: true, .. }, true) => calendar.wall(calendar.instant(micros)),
+            (Form::Timestamp { is_wall: false, .. } | Form::ZonedTimestamp, false) => {
+                calendar.instant(calendar.wall(micros))
+            }
+            _ => micros,
+        };
+        (read_back != micros).then_some(Loss::AmbiguousTime)
+    }
+
+    fn number_of(self, value: &Value, form: &Form) -> Option<i64> {
+        match (form, value) {
             (_, Value::Date(number) | Value::Time(number)) => Some((*number).into()),
             (_, Value::Timestamp(number)) => Some(*number),
             (Form::Timestamp { .. }, Value::String(digits)) => digits.parse().ok(),
@@ -88,7 +130,17 @@ impl Renderer<'_> {
                 self.calendar.parse(text).and_then(|written| written.micros.div_euclid(DAY).try_into().ok())
             }
             _ => value.as_i64(),
-        };
+        }
+    }
+
+    fn temporal<'a>(
+        self,
+        value: &'a Value,
+        form: &Form,
+        kind: &Kind,
+        out: &'a mut String,
+    ) -> Option<Literal<'a>> {
+        let number = self.number_of(value, form);
         let (limits, text) = (
             if matches!(form, Form::Date { .. }) {
                 (-DAYS_MAX, DAYS_MAX)

@@ -1,11 +1,13 @@
 //! What the keys of any of the sinks ask for.
 
+use std::cell::RefCell;
 use std::time::Duration;
 
-use connect_api::{Config, ConfigError};
+use connect_api::{Config, ConfigError, Health};
 
-use super::omissions::OmissionWarnings;
 use super::placeholder::Placeholder;
+use super::render::Renderer;
+use super::routes::Routes;
 use crate::calendar::Calendar;
 use crate::database::{Address, Dialect, TableName};
 use crate::keys;
@@ -37,6 +39,7 @@ pub struct Settings {
     pub key_mode: KeyMode,
     pub key_fields: Vec<String>,
     pub deletes: bool,
+    pub truncates: bool,
     pub creates: bool,
     pub evolves: bool,
     pub widens: bool,
@@ -49,7 +52,9 @@ pub struct Settings {
     pub rows_max: usize,
     pub retries: i64,
     pub retry_delay: Duration,
-    pub warnings: OmissionWarnings,
+    pub health: Health,
+    /// It outlasts the connections of the task.
+    pub routes: RefCell<Routes>,
 }
 
 impl Settings {
@@ -81,6 +86,7 @@ impl Settings {
             key_mode: key_mode(config.string(either("pk.mode", "primary.key.mode"))),
             key_fields: config.list(either("pk.fields", "primary.key.fields")).to_vec(),
             deletes: config.boolean("delete.enabled"),
+            truncates: is_debezium && config.boolean("truncate.enabled"),
             creates: if is_debezium { evolves } else { config.boolean("auto.create") },
             evolves,
             widens: evolves && config.boolean("auto.widen"),
@@ -92,7 +98,8 @@ impl Settings {
             retries: config.integer(either("max.retries", "flush.max.retries")),
             retry_delay: keys::duration(config, either("retry.backoff.ms", "flush.retry.delay.ms")),
             address,
-            warnings: OmissionWarnings::new(config),
+            health: Health::default(),
+            routes: RefCell::default(),
         };
         settings.check(either("pk.mode", "primary.key.mode"))?;
         Ok(settings)
@@ -129,6 +136,30 @@ impl Settings {
         if self.folds_names { name.to_ascii_lowercase() } else { name.to_owned() }
     }
 
+    /// PostgreSQL cuts a name after 63 bytes.
+    pub fn stored_name(&self, name: &str) -> String {
+        let end = if self.dialect == Dialect::Postgres { name.floor_char_boundary(63) } else { name.len() };
+        self.fold(&name[..end])
+    }
+
+    pub fn renderer(&self) -> Renderer<'_> {
+        Renderer { dialect: self.dialect, calendar: &self.calendar }
+    }
+
+    /// The setting that lets the sink change tables.
+    pub fn evolution_setting(&self) -> &'static str {
+        if self.is_debezium { "schema.evolution=basic" } else { "auto.evolve=true" }
+    }
+
+    pub fn mapped_table(&self, topic: &str) -> Option<&str> {
+        if self.is_debezium {
+            return None;
+        }
+        let mut pairs =
+            self.config.list("topics.to.tables.mapping").iter().filter_map(|pair| pair.split_once(':'));
+        pairs.find(|pair| pair.0.trim() == topic).map(|(_, table)| table.trim())
+    }
+
     /// The table that a text names. A catalog before the schema is left out, since it can only be the URL's.
     pub fn table_name(&self, text: &str) -> TableName {
         let text = self.fold(text);
@@ -143,21 +174,17 @@ impl Settings {
 
     /// The text that names a topic's table. It may still have `${source.…}`.
     pub fn table_of_topic(&self, topic: &str) -> String {
+        if let Some(table) = self.mapped_table(topic) {
+            return table.to_owned();
+        }
         let config = &self.config;
         let is_replaced: fn(char) -> bool = if self.is_debezium {
             let keeps_dots = config.string("collection.naming.strategy").contains("Passthrough");
             if keeps_dots { |_| false } else { |character| character == '.' }
+        } else if config.boolean("table.name.normalize") {
+            |character| !character.is_ascii_alphanumeric()
         } else {
-            let mut pairs =
-                config.list("topics.to.tables.mapping").iter().filter_map(|pair| pair.split_once(':'));
-            if let Some((_, table)) = pairs.find(|pair| pair.0.trim() == topic) {
-                return table.trim().to_owned();
-            }
-            if config.boolean("table.name.normalize") {
-                |character| !character.is_ascii_alphanumeric()
-            } else {
-                |_| false
-            }
+            |_| false
         };
         self.table_format.replace("${topic}", &topic.replace(is_replaced, "_"))
     }

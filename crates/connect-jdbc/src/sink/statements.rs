@@ -8,11 +8,19 @@ use connect_api::{Error, Result};
 use foldhash::fast::RandomState;
 
 use super::event::{Action, Event};
-use super::omissions::Omission;
+use super::fit::Fit;
+use super::key_guard::SIMILAR_KEYS;
+use super::losses::{Loss, Losses};
 use super::plan::{Plan, Target};
-use super::render::Renderer;
 use super::settings::{Mode, Settings};
-use crate::database::{Dialect, Script};
+use crate::database::{Connection, Dialect, Kind, Literal, Script};
+
+/// What the row count of a statement tells.
+enum Check {
+    /// Each row beyond this number is such a loss.
+    AtMost(u64, Loss),
+    Matches,
+}
 
 pub struct Statements {
     settings: Rc<Settings>,
@@ -22,21 +30,54 @@ pub struct Statements {
     rows: usize,
     /// The hashes of its keys. PostgreSQL refuses to change a row twice in one statement.
     keys: HashSet<u64, RandomState>,
+    /// Each has the number of its statement in the script.
+    checks: Vec<(usize, Check, Rc<Plan>)>,
+    /// Those of all scripts since `reset`.
+    pub losses: Losses,
     buffer: String,
 }
 
 impl Statements {
     pub fn new(settings: Rc<Settings>) -> Statements {
         let script = Script::new(settings.dialect);
-        Statements { settings, script, open: None, rows: 0, keys: HashSet::default(), buffer: String::new() }
+        Statements {
+            settings,
+            script,
+            open: None,
+            rows: 0,
+            keys: HashSet::default(),
+            checks: Vec::new(),
+            losses: Losses::default(),
+            buffer: String::new(),
+        }
     }
 
-    pub fn clear(&mut self) {
+    pub fn reset(&mut self) {
         self.close();
         self.script.clear();
+        self.checks.clear();
+        self.losses = Losses::default();
     }
 
-    /// After an error the script is unusable until it is cleared.
+    /// Runs the script, and empties it.
+    pub async fn run(&mut self, connection: &mut Connection) -> Result<()> {
+        self.close();
+        let counts = connection.run(&self.script).await?;
+        self.script.clear();
+        for (statement, check, plan) in self.checks.drain(..) {
+            match (check, counts.get(statement)) {
+                (Check::AtMost(most, loss), Some(count)) => {
+                    self.losses.add(loss, &plan.place, count.saturating_sub(most))
+                }
+                // The rows that a view's trigger changes may not be counted.
+                (Check::Matches, Some(0)) if !plan.is_view => self.losses.add(Loss::NoRow, &plan.place, 1),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// After an error the script is unusable until it is reset.
     pub fn add(&mut self, event: &Event<'_>, plan: &Rc<Plan>) -> Result<()> {
         match (event.action, self.settings.mode) {
             (Action::Write, Mode::Update) => self.update(event, plan),
@@ -58,8 +99,26 @@ impl Statements {
     pub fn close(&mut self) {
         if let Some((plan, action)) = self.open.take() {
             self.script.statement(if action == Action::Delete { ")" } else { &plan.tail });
+            if action == Action::Delete {
+                self.expect_unique(&plan, self.keys.len());
+            } else if plan.counts_similar_keys {
+                self.script.statement(&format!("SELECT {SIMILAR_KEYS}"));
+                self.check(&plan, Check::AtMost(0, Loss::SimilarKey));
+            }
             self.rows = 0;
             self.keys.clear();
+        }
+    }
+
+    /// Adds a check of the statement that has just ended.
+    fn check(&mut self, plan: &Rc<Plan>, check: Check) {
+        self.checks.push((self.script.statement_count() - 1, check, plan.clone()));
+    }
+
+    fn expect_unique(&mut self, plan: &Rc<Plan>, key_count: usize) {
+        // Plain inserts may keep many rows for a key on purpose.
+        if self.settings.mode != Mode::Insert {
+            self.check(plan, Check::AtMost(key_count as u64, Loss::SeveralRows));
         }
     }
 
@@ -87,15 +146,17 @@ impl Statements {
                 Action::Delete,
                 &["DELETE FROM ", &plan.quoted, " WHERE ", &key.quoted, " IN ("],
             );
+            self.keys.insert(self.hash_of_key(event, plan));
             return self.value(event, key);
         }
         self.begin(&["DELETE FROM ", &plan.quoted]);
         self.condition(event, plan)?;
         self.script.end_statement();
+        self.expect_unique(plan, 1);
         Ok(())
     }
 
-    fn update(&mut self, event: &Event<'_>, plan: &Plan) -> Result<()> {
+    fn update(&mut self, event: &Event<'_>, plan: &Rc<Plan>) -> Result<()> {
         let mut is_first = true;
         for target in plan.updated() {
             if self.is_unknown(target, event) {
@@ -110,13 +171,17 @@ impl Statements {
         if !is_first {
             self.condition(event, plan)?;
             self.script.end_statement();
+            self.expect_unique(plan, 1);
+            if self.settings.mode == Mode::Update {
+                self.check(plan, Check::Matches);
+            }
         }
         Ok(())
     }
 
     /// Leaves out the columns that the event does not know. An upsert cannot do that: it fails on a required column
     /// before it finds the row.
-    fn write_known(&mut self, event: &Event<'_>, plan: &Plan) -> Result<()> {
+    fn write_known(&mut self, event: &Event<'_>, plan: &Rc<Plan>) -> Result<()> {
         let (dialect, is_upsert) = (self.settings.dialect, self.settings.mode == Mode::Upsert);
         // MySQL refuses to leave out a required column even if no row is inserted. It refuses a null only in a row.
         let keeps_required = is_upsert && dialect == Dialect::MySql;
@@ -125,7 +190,10 @@ impl Statements {
         };
         let listed: Vec<&Target> = plan.inserted().filter(is_listed).collect();
         if is_upsert {
+            // The insert has the same values, and counts their losses.
+            let losses = std::mem::take(&mut self.losses);
             self.update(event, plan)?;
+            self.losses = losses;
         }
         self.begin(&[&plan.insert(dialect, listed.iter().copied())]);
         for (place, target) in listed.into_iter().enumerate() {
@@ -142,6 +210,7 @@ impl Statements {
             self.script.sql(")");
         }
         self.script.end_statement();
+        self.check(plan, Check::AtMost(0, Loss::Unavailable));
         Ok(())
     }
 
@@ -156,6 +225,10 @@ impl Statements {
         {
             self.script.sql(",");
         } else {
+            if plan.counts_similar_keys {
+                self.begin(&["SET ", SIMILAR_KEYS, "=0"]);
+                self.script.end_statement();
+            }
             self.begin(head);
             self.open = Some((plan.clone(), action));
         }
@@ -176,20 +249,42 @@ impl Statements {
     }
 
     fn value(&mut self, event: &Event<'_>, target: &Target) -> Result<()> {
-        let (value, kind) = (target.field.value(event), &target.column.kind);
-        if target.field.loses_null(event) {
-            self.settings.warnings.warn(Omission::Null, &target.column.name);
-        }
+        self.checked_value(event, target)
+            .map_err(|error| error.context(format_args!("column {}", target.column.name)))
+    }
+
+    /// Every value passes here: it arrives exactly, or is refused, or its loss is counted.
+    fn checked_value(&mut self, event: &Event<'_>, target: &Target) -> Result<()> {
+        let Target { field, column, place, .. } = target;
+        let value = field.value(event);
         let is_lookup = event.action == Action::Delete || self.settings.mode == Mode::Update;
-        let renderer = Renderer { dialect: self.settings.dialect, calendar: &self.settings.calendar };
-        let written = match renderer.literal(&value, &target.field.form, kind, &mut self.buffer) {
-            Ok(_) if value.is_null() && target.field.is_key && is_lookup => {
-                Err(Error::data("the key is null"))
+        if value.is_null() && field.is_key && is_lookup {
+            return Err(Error::data("the key is null"));
+        }
+        if field.loses_null(event) {
+            self.losses.add(Loss::Null, place, 1);
+        }
+        let renderer = self.settings.renderer();
+        let literal = match renderer.literal(&value, &field.form, &column.kind, &mut self.buffer)? {
+            // A late record must get the value that the widening to a double has given to the other rows.
+            Literal::Float32(number)
+                if column.is_managed && matches!(column.kind, Kind::Float32 | Kind::Float64) =>
+            {
+                Literal::Float64(number.into())
             }
-            Ok(literal) => self.script.value(&literal, kind),
-            Err(error) => Err(error),
+            literal => literal,
         };
-        written.map_err(|error| error.context(format_args!("column {}", target.column.name)))
+        if let Some(loss) = renderer.loss(&value, &field.form, &column.kind) {
+            self.losses.add(loss, place, 1);
+        }
+        if target.fit(renderer, &value, &literal) == Fit::Changed {
+            // The manual documents how MySQL's JSON rounds, and the sink has no wider type for it.
+            if column.is_managed && column.kind != Kind::Json {
+                return Err(too_narrow(&self.settings, target));
+            }
+            self.losses.add(if field.is_key { Loss::ChangedKey } else { Loss::ChangedValue }, place, 1);
+        }
+        self.script.value(&literal, &target.spelling)
     }
 
     fn hash_of_key(&self, event: &Event<'_>, plan: &Plan) -> u64 {
@@ -202,4 +297,16 @@ impl Statements {
         let placeholder = self.settings.placeholder.as_ref().filter(|_| !target.field.is_key);
         placeholder.is_some_and(|placeholder| placeholder.matches(&target.field.value(event)))
     }
+}
+
+fn too_narrow(settings: &Settings, target: &Target) -> Error {
+    let remedy = match (settings.evolves, settings.widens) {
+        (false, _) => format!("or set {}", settings.evolution_setting()),
+        (true, false) => "or set auto.widen=true".to_owned(),
+        (true, true) => "which the sink could not do".to_owned(),
+    };
+    Error::data(format_args!(
+        "the type {} would change the value. Widen the column, {remedy}",
+        target.column.type_name
+    ))
 }

@@ -19,7 +19,7 @@ pub struct Task<const MAKER: usize>(Retrying);
 impl<const MAKER: usize> SinkTask for Task<MAKER> {
     async fn start(config: Config, context: SinkContext) -> Result<Self> {
         let mut settings = Settings::new(&config, MAKER == DEBEZIUM)?;
-        settings.warnings.health = context.health().clone();
+        settings.health = context.health().clone();
         let settings = Rc::new(settings);
         for warning in settings.address.warnings() {
             context.health().warn(&warning, &warning);

@@ -7,13 +7,14 @@ use std::rc::Rc;
 
 use connect_api::{Error, ErrorKind, Result, SinkContext, SinkRecord};
 
-use super::event::Event;
+use super::event::{Action, Event};
 use super::ledger::{Fate, Ledger};
+use super::losses::Losses;
 use super::plan::Plan;
 use super::planner::Planner;
 use super::settings::Settings;
 use super::statements::Statements;
-use super::widening;
+use super::{key_guard, widening};
 use crate::database::{Connection, Dialect, Purpose};
 
 type Step<'a> = (Event<'a>, Rc<Plan>);
@@ -25,6 +26,7 @@ pub struct Writer {
     planner: Planner,
     statements: Statements,
     ledger: Option<Ledger>,
+    losses: Losses,
     tolerates: bool,
 }
 
@@ -32,13 +34,23 @@ impl Writer {
     pub async fn open(settings: Rc<Settings>) -> Result<Writer> {
         let mut connection = Connection::open(&settings.address, Purpose::Write).await?;
         let ledger = Ledger::open(&settings, &mut connection).await?;
+        let folds_case = connection.folds_table_names().await?;
+        settings.routes.borrow_mut().note_listed(&settings, folds_case);
         let tolerates = settings
             .config
             .originals()
             .get("errors.tolerance")
             .is_some_and(|value| value.trim().eq_ignore_ascii_case("all"));
         let statements = Statements::new(settings.clone());
-        Ok(Writer { settings, connection, planner: Planner::default(), statements, ledger, tolerates })
+        Ok(Writer {
+            settings,
+            connection,
+            planner: Planner::default(),
+            statements,
+            ledger,
+            losses: Losses::default(),
+            tolerates,
+        })
     }
 
     pub async fn close(self) {
@@ -55,7 +67,7 @@ impl Writer {
         self.statements.script.offset_minutes = self.connection.offset_minutes();
         self.planner.begin_batch();
         for record in records {
-            match self.plan(record).await {
+            match self.plan(record, context).await {
                 Ok(step) => steps.extend(step),
                 Err(error) => refused.push((record, self.refusal(record, error)?)),
             }
@@ -75,15 +87,33 @@ impl Writer {
         if let Some(ledger) = &self.ledger {
             ledger.store(&mut self.connection, refused.iter().map(|(record, _)| *record)).await?;
         }
+        if !refused.is_empty() {
+            // A user may mend the table before the next batch.
+            self.planner.forget();
+        }
         refused.sort_by_key(|(record, _)| record.origin.offset);
         // A report fails if the connector has nowhere to report to, and then nothing may be committed.
         refused.into_iter().try_for_each(|(record, error)| context.report(record, error))?;
-        self.connection.execute("COMMIT").await
+        self.connection.execute("COMMIT").await?;
+        std::mem::take(&mut self.losses).publish(context.health());
+        Ok(())
     }
 
-    async fn plan<'a>(&mut self, record: &'a SinkRecord) -> Result<Option<Step<'a>>> {
-        let Some(event) = Event::new(record, &self.settings)? else { return Ok(None) };
-        Ok(self.planner.plan(&self.settings, &mut self.connection, &event).await?.map(|plan| (event, plan)))
+    async fn plan<'a>(&mut self, record: &'a SinkRecord, context: &SinkContext) -> Result<Option<Step<'a>>> {
+        let Some(event) = Event::new(record, &self.settings, &mut self.losses)? else { return Ok(None) };
+        // This also holds while there is no table, since earlier rows may still wait in another partition.
+        if event.action == Action::Truncate {
+            context.require_single_partition(record, "truncate").await?;
+        }
+        let Some(plan) = self.planner.plan(&self.settings, &mut self.connection, &event).await? else {
+            return Ok(None);
+        };
+        if event.action == Action::Truncate {
+            let checked = self.settings.routes.borrow().check_truncate(&self.settings, &plan.table);
+            // After an automatic restart the task might not know the table's other topics.
+            checked.map_err(|error| if self.tolerates { error } else { error.permanent() })?;
+        }
+        Ok(Some((event, plan)))
     }
 
     async fn write<'a>(
@@ -99,7 +129,7 @@ impl Writer {
                 Err(error) => return Err(error),
             };
             if let [(event, plan)] = part {
-                let mut error = self.trimmed(error);
+                let mut error = self.trimmed(key_guard::explain(plan, error));
                 // PostgreSQL does not say which value is too long or too large.
                 if let Some(target) = widening::too_narrow(&self.settings, plan, event, &mut String::new()) {
                     error = error.context(format_args!("the column {} is too narrow", target.column.name));
@@ -121,13 +151,11 @@ impl Writer {
     /// After an error of the kind `Data` the savepoint stands.
     async fn attempt(&mut self, steps: &[Step<'_>]) -> Result<()> {
         self.connection.execute("SAVEPOINT part").await?;
-        self.statements.clear();
+        self.statements.reset();
         for (event, plan) in steps {
             self.statements.add(event, plan)?;
             if self.statements.script.is_full() {
-                self.statements.close();
-                self.connection.run(&self.statements.script).await?;
-                self.statements.clear();
+                self.statements.run(&mut self.connection).await?;
             }
         }
         self.statements.close();
@@ -136,7 +164,9 @@ impl Writer {
             self.statements.script.statement("SET CONSTRAINTS ALL IMMEDIATE");
         }
         self.statements.script.statement("RELEASE SAVEPOINT part");
-        self.connection.run(&self.statements.script).await
+        self.statements.run(&mut self.connection).await?;
+        self.losses.merge(std::mem::take(&mut self.statements.losses));
+        Ok(())
     }
 
     /// The error to report for the record. It is returned as `Err` if it must fail the task.

@@ -60,7 +60,7 @@ fn nulls_strings_and_names_follow_the_keys() -> Result<()> {
 }
 
 #[test]
-fn a_default_that_leaves_the_table_different_gives_a_warning() -> Result<()> {
+fn a_default_that_leaves_the_table_different_is_counted_even_if_chosen() -> Result<()> {
     let file = File::new("CREATE TABLE t (id, word)");
     let envelope = SchemaBuilder::structure().name("t.Envelope").field("op", Type::String).build();
     let change = |op: &str| Record::new("t".into(), Struct::from_values(envelope.clone(), vec![op.into()]));
@@ -78,8 +78,9 @@ fn a_default_that_leaves_the_table_different_gives_a_warning() -> Result<()> {
                     "replace.null.with.default" => SinkTest::start::<ConfluentSink>(&config).await?,
                     _ => SinkTest::start::<DebeziumSink>(&config).await?,
                 };
-                sink.put([record.clone()]).await?;
-                assert_eq!(sink.warnings().concat().contains(key), chosen.is_empty(), "{key}");
+                sink.put([record.clone(), record.clone()]).await?;
+                let warning = sink.warnings().concat();
+                assert!(warning.contains(key) && warning.ends_with(": 2."), "{key}: {warning}");
             }
         }
         Ok(())

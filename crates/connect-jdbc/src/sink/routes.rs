@@ -1,0 +1,80 @@
+//! Remembers what feeds each table. A task knows the listed topics, and the records that it has had.
+
+use std::collections::BTreeMap;
+
+use connect_api::{Error, Names, Result};
+
+use super::event::Event;
+use super::settings::Settings;
+use crate::database::TableName;
+
+#[derive(Default)]
+pub struct Routes {
+    folds_case: bool,
+    /// For each table: the topic that it is named after, the topic before any transform, and the source's table.
+    namesakes: Names,
+    topics: Names,
+    sources: Names,
+    /// The tables with several topics or sources, and two of those.
+    shared: BTreeMap<String, String>,
+}
+
+impl Routes {
+    /// Notes the listed topics, which other tasks may read, if the configuration alone tells their tables.
+    pub fn note_listed(&mut self, settings: &Settings, folds_case: bool) {
+        self.folds_case = folds_case;
+        let original = |key: &str| settings.config.originals().get(key).map_or("", |value| value.trim());
+        let format = &settings.table_format;
+        let may_be_renamed = format.contains("${topic}") && !original("transforms").is_empty();
+        if may_be_renamed || format.contains("${source.") {
+            return;
+        }
+        for topic in original("topics").split(',').map(str::trim).filter(|topic| !topic.is_empty()) {
+            let table = self.identity(settings, &settings.table_name(&settings.table_of_topic(topic)));
+            self.note_topic(settings, &table, topic, topic);
+        }
+    }
+
+    pub fn note(&mut self, settings: &Settings, table: &TableName, event: &Event<'_>) {
+        let table = self.identity(settings, table);
+        self.note_topic(settings, &table, &event.record.record.topic, &event.record.origin.partition.topic);
+        if let Some(source) = event.source_table()
+            && let Some(other) = self.sources.claim(&table, &source)
+        {
+            self.shared.insert(table, format!("the tables {other} and {source}"));
+        }
+    }
+
+    pub fn check_truncate(&self, settings: &Settings, table: &TableName) -> Result<()> {
+        let Some(feeders) = self.shared.get(&self.identity(settings, table)) else { return Ok(()) };
+        Err(Error::data(format_args!(
+            "The truncate is refused, because it would delete the rows of both {feeders} from {table}. Give each a \
+             table of its own, or set truncate.enabled=false and delete the rows manually."
+        )))
+    }
+
+    fn note_topic(&mut self, settings: &Settings, table: &str, topic: &str, original: &str) {
+        if let Some(other) = self.topics.claim(table, original) {
+            self.shared.insert(table.to_owned(), format!("the topics {other} and {original}"));
+        }
+        // With a fixed name or a mapping, the user has chosen the table.
+        let is_derived =
+            ["${topic}", "${source.table}"].iter().any(|part| settings.table_format.contains(part));
+        if is_derived
+            && settings.mapped_table(topic).is_none()
+            && let Some(other) = self.namesakes.claim(table, topic)
+        {
+            let warning = format!(
+                "The topics {other} and {topic} both go to the table {table}, so their rows can overwrite each other. \
+                 Choose a name format that keeps them apart. To merge them on purpose, route them to one topic name."
+            );
+            settings.health.warn(&format!("name of {table}"), warning);
+        }
+    }
+
+    /// The name as the database compares it.
+    fn identity(&self, settings: &Settings, table: &TableName) -> String {
+        let name = table.0.iter().map(|part| settings.stored_name(part)).collect::<Vec<_>>().join(".");
+        if self.folds_case { name.to_ascii_lowercase() } else { name }
+    }
+}
