@@ -1,12 +1,16 @@
 """The source that queries tables, and the sinks that write them, on real databases."""
 
 import base64
-import decimal
+import datetime
 import json
+import struct
+import zoneinfo
+from decimal import Decimal
 
 import psycopg
 import pytest
 
+from harness import install
 from harness.process import until
 from systems.postgres import PgBouncer, Postgres
 from systems.sql import DEBEZIUM_SINK, SINK, SOURCE, Database, with_schema
@@ -76,16 +80,11 @@ def test_updates_change_only_rows_that_exist_and_a_refusal_fails_the_task(databa
 
 @on(SERVERS)
 def test_tables_are_made_and_widened(database, kafka, worker, name):
-    def price(text):
-        scale = -decimal.Decimal(text).as_tuple().exponent
-        schema = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": str(scale)}}
-        return schema, base64.b64encode(int(text.replace(".", "")).to_bytes(9, "big")).decode()
-
     database.sql(
         "create table t (id integer primary key, n smallint not null default 7, s varchar(3), d numeric(4, 1))"
     )
     database.sql("insert into t values (0, 1, 'old', 999.9)")
-    schema, value = price("12345.678")
+    schema, value = number("12345.678")
     added = {"type": "string", "default": "it's"}
     types = {"n": "int64", "s": "string", "d": schema, "added": added, "maybe": "double?"}
     kafka.produce(name, [keyed(1, types, n=2**40, s="é" * 9, d=value, added="new", maybe=0.1)])
@@ -93,7 +92,7 @@ def test_tables_are_made_and_widened(database, kafka, worker, name):
     config = {"topics": f"{name},{name}_new", "auto.create": True, "auto.evolve": True, "table.name.format": "${topic}"}
     aiven = database.config("io.aiven.connect.jdbc.JdbcSinkConnector")
     worker.run_connector(name, {**aiven, **UPSERTS, **config, "topics.to.tables.mapping": f"{name}:t"})
-    old, new = decimal.Decimal("999.9"), decimal.Decimal("12345.678")
+    old, new = Decimal("999.9"), Decimal("12345.678")
     expect(
         database,
         "select * from t order by id",
@@ -285,3 +284,201 @@ def test_the_connection_test_checks_the_password(database, worker, name):
     for config in [database.config(SINK) | {"topics": name}, database.config(SOURCE) | {"mode": "bulk"}]:
         assert not worker.connection_failure(config)
         assert database.server.login in worker.connection_failure(config | {"connection.password": "wrong-one"})
+
+
+MYSQLS = [system for system in SERVERS if system != "postgres"]
+EVOLVES = {"auto.create": True, "auto.evolve": True}
+DATE = debezium("int32", "time.Date")
+MILLIS = debezium("int64", "time.Timestamp")
+MICROS = debezium("int64", "time.MicroTimestamp")
+
+
+def number(text):
+    """The schema and the value of a decimal."""
+    scale = str(len(text.partition(".")[2]))
+    schema = {"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": scale}}
+    return schema, base64.b64encode(int(text.replace(".", "")).to_bytes(16, "big")).decode()
+
+
+def fields(**pairs):
+    """A struct whose fields are pairs of a type and a value."""
+    return with_schema({it: pair[0] for it, pair in pairs.items()}, {it: pair[1] for it, pair in pairs.items()})
+
+
+def row(id, **pairs):
+    return fields(id=id if isinstance(id, tuple) else ("int32", id)), fields(**pairs) if pairs else None
+
+
+@pytest.fixture
+def sink(database, kafka, worker, name):
+    """Writes records, and starts a sink into the table `t` that has a dead letter queue."""
+
+    def start(records, config=None):
+        kafka.produce(name, records)
+        dead = DEAD_LETTERS | {"errors.deadletterqueue.topic.name": f"{name}-dead"}
+        dead["errors.deadletterqueue.context.headers.enable"] = True
+        worker.run_connector(name, database.config(SINK) | UPSERTS | dead | {"topics": name} | (config or {}))
+
+    return start
+
+
+def refusals(kafka, name, count):
+    records = kafka.records(f"{name}-dead", count, 30)
+    return [dict(record.headers())["__connect.errors.exception.message"].decode() for record in records]
+
+
+def warnings(worker, name):
+    return [text for job in worker.jobs(name) for text in job.get("warnings", [])]
+
+
+def expect_count(worker, name, words, count):
+    until(words, lambda: any(words in it and it.endswith(f": {count}.") for it in warnings(worker, name)), 30)
+
+
+@on(DATABASES)
+def test_columns_follow_the_schema_and_still_take_older_records(database, sink, worker, name):
+    old = {"n": ({"type": "int32", "default": 3}, 7), "d": number("1.25"), "f": ("float", 0.1), "at": (DATE, 1)}
+    old |= {"required": ("string", "x"), "dropped": ("int32", 1)}
+    middle = old | {"n": ("int64", 2**40), "at": (MILLIS, 1500)}
+    later = middle | {"n": number("19.99")}
+    new = {"n": ("string", "007"), "d": number("0.0049"), "f": ("double", 0.1), "at": (MICROS, 1)}
+    new |= {"required": ("string?", None), "added": ({"type": "int32", "default": 5}, 6)}
+    sink([row(1, **old), row(5, **old)], EVOLVES)
+    expect(database, "select count(*) from t", [(2,)])
+    database.sql("create index by_time on t (at)")
+    records = [row(("int64", 2**40), **middle), row(3, **later), row(("string", "05"), **new), row(5), row(6, **old)]
+    # The changed key restarts the task.
+    sink(records, EVOLVES | {"batch.size": 99})
+    expect(database, "select id from t order by id", [("05",), ("1",), (str(2**40),), ("3",), ("6",)])
+
+    def seconds(at):
+        return datetime.datetime.fromisoformat(str(at)).replace(tzinfo=datetime.UTC).timestamp()
+
+    rows = database.sql("select n, d, at, f, required, added from t order by id")
+    rest = (struct.unpack("f", struct.pack("f", 0.1))[0], "x", 5)
+    assert [(n.removesuffix(".00"), Decimal(d), seconds(at), *more) for n, d, at, *more in rows] == [
+        ("007", Decimal("0.0049"), 0.000001, 0.1, None, 6),
+        ("7", Decimal("1.25"), 86400, *rest),
+        (str(2**40), Decimal("1.25"), 1.5, *rest),
+        ("19.99", Decimal("1.25"), 1.5, *rest),
+        ("7", Decimal("1.25"), 86400, *rest),
+    ]
+    assert not warnings(worker, name)
+    database.sql("drop index by_time" + (" on t" if database.kind == "mysql" else ""))
+
+
+@pytest.mark.full
+@on(DATABASES)
+def test_tasks_with_different_schemas_end_at_the_widest(database, sink, kafka, worker, name):
+    values = [("int32", 1), ("int64", 2**40), number("0.25"), number("0.0049"), ("string", "007")]
+    kafka.create(name, 3)
+    sink([], EVOLVES | {"tasks.max": 3})
+    for id in range(30):
+        kafka.produce(name, [row(id, v=values[id % 5])], partition=id % 3)
+    expect(database, "select count(*) from t", [(30,)])
+    found = [value for (value,) in database.sql("select v from t order by id")]
+    assert list(map(float, found)) == [1, 2**40, 0.25, 0.0049, 7] * 6 and found[4::5] == ["007"] * 6
+    assert not warnings(worker, name)
+
+
+@pytest.mark.full
+@on(SERVERS)
+def test_without_evolution_the_sinks_own_columns_refuse_what_they_would_change(database, sink, kafka, name):
+    old = {"n": ("int32", 1), "f": ("float", 1), "at": (DATE, 1)}
+    changes = [{}, {"n": ("string", "01")}, {"f": ("double", 1 / 3)}, {"at": (MILLIS, 1)}, {"at": (MILLIS, 0)}]
+    sink([row(id, **old | change) for id, change in enumerate(changes)], {"auto.create": True})
+    assert all("auto.evolve=true" in text for text in refusals(kafka, name, 3))
+    expect(database, "select id from t order by id", [(0,), (4,)])
+
+
+@pytest.mark.full
+@on(["postgres"])
+def test_a_column_that_cannot_be_widened_takes_the_values_that_fit(database, sink, kafka, name):
+    sink([row(1, at=(DATE, 1))], EVOLVES)
+    expect(database, "select id from t", [(1,)])
+    database.sql("create view v as select at from t")
+    kafka.produce(name, [row(2, at=(MILLIS, 1)), row(3, at=(MILLIS, 0))])
+    assert "the type date would change" in refusals(kafka, name, 1)[0]
+    expect(database, "select id from t order by id", [(1,), (3,)])
+
+
+@on(SERVERS)
+def test_a_users_columns_stay_and_their_rounding_is_counted(database, sink, worker, name):
+    database.sql("create table t (id int primary key check (id < 9), day date, price decimal(5, 2), clock time(0))")
+    clock = debezium("int64", "time.MicroTime")
+    rounded = {"day": (MILLIS, 5000), "price": ("double", 1.251), "clock": (clock, 1)}
+    exact = {"day": (MILLIS, 0), "price": ("double", 1.25), "clock": (clock, 0)}
+    sink([row(1, **rounded), row(9, **rounded), row(2, **exact), row(3, **rounded)], EVOLVES)
+    expect(database, "select day, price from t", [(datetime.date(1970, 1, 1), Decimal("1.25"))] * 3)
+    for column in rounded:
+        expect_count(worker, name, f"column {column} of t", 2)
+
+
+@on(MYSQLS)
+def test_an_upsert_takes_no_row_of_another_key(database, sink, kafka, worker, name):
+    database.sql("create table t (id varchar(9), badge int unique, primary key (id(3)))")
+    pairs = [("abc1", 1), ("abc2", 2), ("x", 1), ("abc1", 3), ("é", 4), ("é", 5), ("E", 6)]
+    sink([row(("string", id), badge=("int32", badge)) for id, badge in pairs])
+    assert all("does not have the record's key (id)" in text for text in refusals(kafka, name, 2))
+    expect(database, "select * from t order by badge", [("abc1", 3), ("é", 6)])
+    expect_count(worker, name, "case, accents", 1)
+
+
+@pytest.mark.full
+@on(DATABASES)
+def test_a_key_that_matches_no_row_or_several_is_counted(database, sink, worker, name):
+    database.sql("create table t (id int, n int)")
+    database.sql("insert into t values (1, 0), (1, 0), (2, 0), (2, 0), (3, 0)")
+    sink([*[row(id, n=("int32", 0)) for id in (1, 3, 4)], keyed(2), keyed(2)], {"insert.mode": "update"})
+    expect_count(worker, name, "match no row", 1)
+    expect_count(worker, name, "additional rows", 2)
+    if database.kind == "mysql":
+        sink([], {"consumer.override.group.id": f"{name}-again"})
+        worker.warning(name, "is not a unique key")
+
+
+@pytest.mark.full
+@on(["mariadb"])
+def test_the_sessions_defaults_change_no_value(database, sink):
+    url = f"{database.url}?sessionVariables=sql_mode='ORACLE,EMPTY_STRING_IS_NULL',sql_select_limit=1"
+    records = [row(1, word=("string?", ""), n=("int32", 1)), row(2, word=("string?", ""), n=("int64", 2**40))]
+    sink(records, EVOLVES | {"connection.url": url})
+    expect(database, "select * from t", [(1, "", 1), (2, "", 2**40)])
+
+
+@on(SERVERS)
+def test_now_is_in_the_configured_zone_and_instants_stay(database, sink, kafka, worker, name):
+    zone = "America/St_Johns"
+    is_mysql = database.kind == "mysql"
+    instant, wall = ("timestamp", "datetime") if is_mysql else ("timestamptz", "timestamp")
+    database.sql(f"create table t (id int primary key, at {instant} null, loaded {wall} default now())")
+    # The zone's clock shows 01:30 at both of the first two instants.
+    seconds = [1730606400, 1730610000, 1730613600]
+    stamp = {"type": "int64", "name": "org.apache.kafka.connect.data.Timestamp"}
+    values = [(stamp, seconds[0] * 1000), (stamp, seconds[1] * 1000), ("string", "2024-11-03 06:00:00")]
+    sink([row(id, at=value) for id, value in enumerate(values)], {"db.timezone": zone})
+    epoch = "unix_timestamp(at)" if is_mysql else "extract(epoch from at)"
+    expect(database, f"select {epoch} from t order by id", [(it,) for it in seconds])
+    now = datetime.datetime.now(zoneinfo.ZoneInfo(zone))
+    assert abs(database.sql("select loaded from t")[0][0] - now.replace(tzinfo=None)).total_seconds() < 600
+
+    source = {"query": "select at, loaded, localtimestamp as polled from t", "mode": "timestamp", "db.timezone": zone}
+    source |= {"timestamp.column.name": "at", "query.suffix": "limit 1", "poll.interval.ms": 20}
+    worker.put(f"{name}-in", database.config(SOURCE) | source | {"topic.prefix": f"{name}-in"})
+    read = payloads(kafka, f"{name}-in", 3)
+    assert [it["at"] / 1000 for it in read] == seconds
+    assert abs(read[0]["polled"] - read[0]["loaded"]) < 600_000
+
+
+@pytest.mark.full
+@on(["postgres"])
+def test_geographies_and_arrays_of_geometries(database, sink):
+    version = int(database.sql("show server_version_num")[0][0]) // 10000
+    install.debian(f"postgresql-{version}-postgis-3", f"usr/lib/postgresql/{version}/lib/postgis-3.so")
+    database.sql("create extension postgis")
+    parts = json.loads(with_schema({"wkb": "bytes", "srid": "int32"}, None))["schema"]["fields"]
+    point = {"wkb": base64.b64encode(struct.pack(">BIdd", 0, 1, 10, 50)).decode(), "srid": 4269}
+    globe = debezium("struct", "data.geometry.Geography", fields=parts)
+    several = {"type": "array", "items": debezium("struct", "data.geometry.Geometry", fields=parts, optional=True)}
+    sink([row(1, globe=(globe, point), several=(several, [None, point]))], EVOLVES)
+    expect(database, "select st_asewkt(globe), st_asewkt(several[2]) from t", [("SRID=4269;POINT(10 50)",) * 2])

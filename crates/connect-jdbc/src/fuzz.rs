@@ -9,6 +9,7 @@ use rusqlite::types::Value::{Integer, Text};
 
 use crate::calendar::{Calendar, DAY};
 use crate::database::{Cell, Column, Dialect, Kind, Literal, Script, TableName};
+use crate::sink::fit::{Capacity, Fit};
 use crate::sink::form::Form;
 use crate::sink::render::Renderer;
 use crate::sink::{ConfluentSink, shapes, widening};
@@ -97,6 +98,19 @@ fn a_decimal_keeps_its_value_and_fits_the_widened_column() {
         assert!(
             decimal.with_scale(scale).unwrap().unscaled().magnitude().to_string().len() <= precision as usize
         );
+    });
+}
+
+#[test]
+fn a_number_fits_exactly_if_decimal_arithmetic_keeps_it() {
+    each_seed(3000, |random| {
+        let value = Decimal::new(number(random), random.below(9) as i32 - 3).unwrap().to_big();
+        let precision = 5 + random.below(15);
+        let scale = random.below(8) as i64 - 2;
+        let column = Column::new(Dialect::Postgres, "c", &format!("numeric({precision},{scale})"), true);
+        let stored = value.with_scale(scale);
+        let fit = Capacity::of(Dialect::Postgres, &column).fit(&Literal::Decimal(&value.to_plain_string()));
+        assert_eq!(fit == Fit::Exact, stored == value && stored.digits() <= precision, "{value} {column:?}");
     });
 }
 

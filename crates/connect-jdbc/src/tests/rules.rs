@@ -1,8 +1,9 @@
 //! Calendars, literals and wider types.
 
 use crate::calendar::{Calendar, DAY, SECOND};
-use crate::database::Dialect::{MySql, Postgres};
+use crate::database::Dialect::{MySql, Postgres, Sqlite};
 use crate::database::{Column, Kind, Literal, Script};
+use crate::sink::fit::{Capacity, Fit};
 use crate::sink::widening::wider;
 
 #[test]
@@ -56,6 +57,7 @@ fn a_column_is_widened_only_for_a_value_that_does_not_fit() {
         (Postgres, "character varying(2)", Literal::Text("abc"), Some("text")),
         (MySql, "int(10) unsigned", Literal::Integer(1 << 32), Some("bigint unsigned")),
         (MySql, "int(10) unsigned", Literal::Integer(-1), None),
+        (MySql, "decimal(65,2)", Literal::Decimal("0.0049"), Some("decimal(65,4)")),
         (MySql, "year(4)", Literal::Integer(1 << 20), None),
         (MySql, "varchar(2)", Literal::Text("abcde"), Some("varchar(8)")),
         (MySql, "decimal(65,30)", Literal::Decimal("123456789012345678901234567890123456"), None),
@@ -70,4 +72,35 @@ fn a_column_is_widened_only_for_a_value_that_does_not_fit() {
 fn an_array_of_boxes_is_not_split_at_its_commas() {
     assert_eq!(Kind::parse(Postgres, "box[]"), Kind::Boxes);
     assert_eq!(Kind::parse(Postgres, "point[]"), Kind::Array(Box::new(Kind::Shape)));
+}
+
+#[test]
+fn a_column_keeps_the_first_value_and_changes_the_second() {
+    use Literal::{Bytes, Decimal, Float64, Integer, Text};
+    let cases = [
+        (MySql, "int(11)", Decimal("20.00"), Decimal("19.99")),
+        (MySql, "int(11)", Text("-420"), Text("00420")),
+        (MySql, "bigint(20) unsigned", Decimal("18446744073709551615"), Text("15e-1")),
+        (MySql, "double(8,2)", Float64(0.25), Float64(0.125)),
+        (MySql, "year(4)", Integer(1999), Integer(99)),
+        (MySql, "binary(2)", Bytes(vec![1, 2].into()), Bytes(vec![1].into())),
+        (MySql, "datetime", Text("2020-01-02 03:04:05.000"), Text("2020-01-02 03:04:05.5")),
+        (MySql, "time(3)", Text("-100:00:00.123"), Text("2020-01-02 03:04:05")),
+        (MySql, "json", Text(r#"["\"0.12345678901234567891", true, 1e3]"#), Text("[0.12345678901234567891]")),
+        (Postgres, "real", Float64(0.1), Integer(16_777_217)),
+        (Postgres, "double precision", Text("NaN"), Integer(i64::MAX)),
+        (Postgres, "numeric(3,-2)", Integer(-1200), Integer(1250)),
+        (Postgres, "money", Float64(1.25), Decimal("1.255")),
+        (Postgres, "character varying(2)", Text("é "), Text("é  ")),
+        (Postgres, "date", Text("0044-03-15 BC"), Text("0044-03-15 12:00:00 BC")),
+        (Postgres, "timestamp", Text("2020-01-02T03:04:05Z"), Text("2020-01-02T03:04:05+02:00")),
+        (Postgres, "bytea", Text("a"), Text("\\101")),
+        (Sqlite, "NUMERIC", Decimal("19.99"), Decimal("0.12345678901234567891")),
+        (Sqlite, "STRING", Text("1st"), Text("+49")),
+        (Sqlite, "", Text("007"), Decimal("18446744073709551615")),
+    ];
+    for (dialect, type_name, kept, changed) in cases {
+        let capacity = Capacity::of(dialect, &Column::new(dialect, "c", type_name, true));
+        assert_eq!([capacity.fit(&kept), capacity.fit(&changed)], [Fit::Exact, Fit::Changed], "{type_name}");
+    }
 }

@@ -215,3 +215,87 @@ fn stored_offsets_skip_a_replay_but_not_a_recreated_topic() -> Result<()> {
     assert_eq!(file.rows("SELECT id FROM t").concat(), [2, 3, 1, 4, 5].map(Integer));
     Ok(())
 }
+
+/// A change of the table `t` in this schema.
+fn change(topic: &str, schema: &str, op: &str) -> Record {
+    let names = SchemaBuilder::structure().field("schema", Type::String).field("table", Type::String).build();
+    let row = SchemaBuilder::structure().field("id", Type::Int32).build();
+    let envelope = SchemaBuilder::structure()
+        .name("t.Envelope")
+        .field("op", Type::String)
+        .field("source", names.clone())
+        .field("after", row.clone());
+    let source = Struct::from_values(names, vec![schema.into(), "t".into()]);
+    let after = Struct::from_values(row, vec![1i32.into()]);
+    Record::new(
+        topic.into(),
+        Struct::from_values(envelope.build(), vec![op.into(), source.into(), after.into()]),
+    )
+}
+
+#[test]
+fn topics_that_share_a_table_by_accident_are_reported() -> Result<()> {
+    let cases = [
+        ("${topic}", "a_t", true),
+        ("${topic}", "A.t", true),
+        ("${source.table}", "b.t", true),
+        ("${topic}", "b.t", false),
+        ("${source.table}", "a.t", false),
+        ("all", "b.t", false),
+    ];
+    run(async {
+        for (format, topic, warns) in cases {
+            let file = File::new("");
+            let config = file.config(&[("collection.name.format", format), ("schema.evolution", "basic")]);
+            let mut sink = SinkTest::start::<DebeziumSink>(&config).await?;
+            sink.put([change("a.t", "a", "c"), change(topic, "b", "c")]).await?;
+            assert_eq!(sink.warnings().concat().contains("both go to"), warns, "{format} {topic}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn a_truncate_is_refused_if_anything_else_feeds_its_table() -> Result<()> {
+    let cases = [
+        ("a", change("a", "x", "c"), None),
+        ("a", Record { partition: Some(1), ..change("a", "x", "c") }, Some("several partitions")),
+        ("a", change("a", "y", "c"), Some("the tables y.t and x.t")),
+        ("a,idle", change("a", "x", "c"), Some("the topics a and idle")),
+    ];
+    run(async {
+        for (topics, first, cause) in cases {
+            let file = File::new("CREATE TABLE t (id)");
+            let config = [("collection.name.format", "t"), ("truncate.enabled", "true"), ("topics", topics)];
+            let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&config)).await?;
+            sink.put([first]).await?;
+            let outcome = sink.put([change("a", "x", "t")]).await;
+            match cause {
+                Some(cause) => assert!(outcome.unwrap_err().message().contains(cause), "{cause}"),
+                None => outcome?,
+            }
+            assert_eq!(file.rows("SELECT id FROM t").is_empty(), cause.is_none());
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn cut_nanoseconds_are_counted_and_sqlite_refuses_to_respell_a_key() -> Result<()> {
+    let file = File::new("");
+    let config = [("schema.evolution", "basic"), ("primary.key.mode", "record_value")];
+    let record = |name: &str, value: i64| {
+        let field = SchemaBuilder::new(Type::Int64).name(format!("io.debezium.time.{name}"));
+        let schema = SchemaBuilder::structure().field("at", field).build();
+        Record::new("t".into(), Struct::from_values(schema, vec![value.into()]))
+    };
+    run(async {
+        let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&config)).await?;
+        sink.put([record("NanoTimestamp", 1000), record("NanoTimestamp", 2001)]).await?;
+        assert!(sink.warnings().concat().ends_with("string. Count so far: 1."));
+        assert!(
+            sink.put([record("Date", 0)]).await.unwrap_err().message().contains("the key at has changed")
+        );
+        Ok(())
+    })
+}
