@@ -468,6 +468,10 @@ def test_now_is_in_the_configured_zone_and_instants_stay(database, sink, kafka, 
     read = payloads(kafka, f"{name}-in", 3)
     assert [it["at"] / 1000 for it in read] == seconds
     assert abs(read[0]["polled"] - read[0]["loaded"]) < 600_000
+    database.sql("insert into t values (3, null, '2024-11-03 04:30:00')")
+    source |= {"timestamp.column.name": "at,loaded", "topic.prefix": f"{name}-mixed"}
+    worker.put(f"{name}-mixed", database.config(SOURCE) | source)
+    assert [it["at"] is None for it in payloads(kafka, f"{name}-mixed", 4)] == [False, True, False, False]
 
 
 @pytest.mark.full

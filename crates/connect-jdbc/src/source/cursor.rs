@@ -70,6 +70,8 @@ pub struct Cursor {
     pub names: String,
     dialect: Dialect,
     calendar: Calendar,
+    /// How far the session is ahead of UTC, if it has a zone and the timestamps are instants.
+    offset_minutes: Option<i32>,
     /// The places of the columns in a row.
     timestamps: Vec<usize>,
     incrementing: Option<usize>,
@@ -85,7 +87,12 @@ pub struct Cursor {
 }
 
 impl Cursor {
-    pub fn new(settings: &Settings, table: Option<&TableName>, columns: &[Column]) -> Result<Cursor> {
+    pub fn new(
+        settings: &Settings,
+        table: Option<&TableName>,
+        columns: &[Column],
+        offset_minutes: Option<i32>,
+    ) -> Result<Cursor> {
         let dialect = settings.address.dialect();
         let names = if settings.uses_timestamp { settings.timestamp_columns(table) } else { &[] };
         let timestamps = names.iter().map(|name| place_of(columns, name)).collect::<Result<Vec<_>>>()?;
@@ -100,6 +107,7 @@ impl Cursor {
             check_not_null(&Vec::from_iter(incrementing.map(|place| &columns[place])))?;
         }
         let (is_instant, step) = clock_of(dialect, &of_time)?;
+        let offset_minutes = if is_instant { offset_minutes } else { None };
         let names: Vec<&str> =
             timestamps.iter().chain(&incrementing).map(|place| columns[*place].name.as_str()).collect();
         Ok(Cursor {
@@ -110,7 +118,8 @@ impl Cursor {
                 && !settings.config.is_set("db.timezone"),
             dialect,
             calendar: settings.rules.calendar.clone(),
-            timestamp_sql: timestamp_sql(dialect, &of_time),
+            timestamp_sql: timestamp_sql(dialect, &of_time, offset_minutes),
+            offset_minutes,
             incrementing_sql: incrementing
                 .map(|place| dialect.name(&columns[place].name))
                 .unwrap_or_default(),
@@ -276,7 +285,9 @@ impl Cursor {
             Dialect::Postgres if self.is_instant => ("TIMESTAMPTZ '".to_owned(), "+00"),
             _ => ("TIMESTAMP '".to_owned(), ""),
         };
-        self.calendar.write_timestamp(micros, offset, &mut text);
+        // MySQL reads an instant in the session's zone.
+        let minutes = if self.dialect == Dialect::MySql { self.offset_minutes.unwrap_or(0) } else { 0 };
+        self.calendar.write_timestamp(micros + i128::from(minutes) * 60 * SECOND, offset, &mut text);
         text + "'"
     }
 }
@@ -327,8 +338,17 @@ fn clock_of(dialect: Dialect, columns: &[&Column]) -> Result<(bool, i128)> {
     Ok((clocks.iter().any(|clock| clock.0), clocks.iter().map(|clock| clock.1).max().unwrap_or(1)))
 }
 
-fn timestamp_sql(dialect: Dialect, columns: &[&Column]) -> String {
-    let names: Vec<String> = columns.iter().map(|column| dialect.name(&column.name)).collect();
+fn timestamp_sql(dialect: Dialect, columns: &[&Column], offset_minutes: Option<i32>) -> String {
+    let term = |column: &&Column| {
+        let name = dialect.name(&column.name);
+        match (&column.kind, offset_minutes) {
+            (Kind::Timestamp { is_instant: true, .. }, _) | (_, None) => name,
+            // Offsets take a wall time among instants as UTC, so the order must not follow the session's zone.
+            (_, Some(minutes)) if dialect == Dialect::MySql => format!("{name} + INTERVAL {minutes} MINUTE"),
+            _ => format!("{name}::timestamp AT TIME ZONE 'UTC'"),
+        }
+    };
+    let names: Vec<String> = columns.iter().map(term).collect();
     let first = if names.len() > 1 { format!("COALESCE({})", names.join(", ")) } else { names.concat() };
     match dialect {
         Dialect::Sqlite if !columns.is_empty() => format!(

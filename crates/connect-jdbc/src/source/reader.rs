@@ -103,8 +103,9 @@ impl Reader {
         if Instant::now() < self.next_audit || (settings.is_bulk() && self.table.is_none()) {
             return Ok(true);
         }
+        self.set_zone(settings, connection).await?;
         let columns = self.describe(settings, connection).await?;
-        let cursor = self.cursor(settings, &columns)?;
+        let cursor = self.cursor(settings, connection, &columns)?;
         let started = Instant::now();
         let outcome = self.run_checks(settings, connection, cursor, &columns).await;
         let interval = keys::duration(&settings.config, "poll.interval.ms") * POLLS_PER_AUDIT;
@@ -157,10 +158,11 @@ impl Reader {
         connection: &mut Connection,
         out: &mut Vec<SourceRecord>,
     ) -> Result<Option<Round>> {
+        self.set_zone(settings, connection).await?;
         // SQLite tells only in its catalog which columns are required.
         let needs_columns = !settings.is_bulk() || connection.dialect() == Dialect::Sqlite;
         let known = if needs_columns { self.describe(settings, connection).await? } else { Vec::new() };
-        let cursor = self.cursor(settings, &known)?;
+        let cursor = self.cursor(settings, connection, &known)?;
         let suffix = settings.config.string("query.suffix");
         let query = match &cursor {
             Some(cursor) => {
@@ -237,6 +239,16 @@ impl Reader {
         out.push(record.at(&self.partition, self.stored.to_offset()));
     }
 
+    /// Only a query or a view can call `now()`. Tables are read in UTC, which the text of a `tstzrange` shows.
+    async fn set_zone(&self, settings: &Settings, connection: &mut Connection) -> Result<()> {
+        let reads_views =
+            settings.config.list("table.types").iter().any(|kind| kind.eq_ignore_ascii_case("VIEW"));
+        if self.table.is_none() || reads_views {
+            connection.set_zone(&settings.rules.calendar, &self.health).await?;
+        }
+        Ok(())
+    }
+
     async fn describe(&self, settings: &Settings, connection: &mut Connection) -> Result<Vec<Column>> {
         if let (Some(table), Dialect::Sqlite) = (&self.table, connection.dialect())
             && let Some(table) = connection.table(table).await?
@@ -246,11 +258,16 @@ impl Reader {
         connection.describe(&settings.base_query(self.table.as_ref())).await
     }
 
-    fn cursor(&mut self, settings: &Settings, columns: &[Column]) -> Result<Option<Cursor>> {
+    fn cursor(
+        &mut self,
+        settings: &Settings,
+        connection: &Connection,
+        columns: &[Column],
+    ) -> Result<Option<Cursor>> {
         if settings.is_bulk() {
             return Ok(None);
         }
-        let cursor = Cursor::new(settings, self.table.as_ref(), columns)?;
+        let cursor = Cursor::new(settings, self.table.as_ref(), columns, connection.offset_minutes())?;
         // Once the column has got or lost its zone, only the offset's instant still means the same.
         if self.is_instant != cursor.is_instant && self.has_offset {
             self.place = None;
