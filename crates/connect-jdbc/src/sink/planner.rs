@@ -173,6 +173,7 @@ async fn make(
         match table {
             Some(table) => {
                 check_type(settings, &table)?;
+                settings.routes.borrow_mut().note_columns(settings, &name, &table);
                 let ddl = Ddl { settings, connection, name: &name };
                 let (plan, has_evolved) = for_table(ddl, &table, &fields, is_write).await?;
                 Ok((Some(plan), changes || has_evolved))

@@ -6,7 +6,10 @@ use connect_api::{Error, Names, Result};
 
 use super::event::Event;
 use super::settings::Settings;
-use crate::database::TableName;
+use crate::database::{Table, TableName, find_column};
+
+/// `ByLogicalTableRouter` adds this field to the keys of the tables that it merges.
+const SHARD_COLUMN: &str = "__dbz__physicalTableIdentifier";
 
 #[derive(Default)]
 pub struct Routes {
@@ -41,21 +44,28 @@ impl Routes {
         if let Some(source) = event.source_table()
             && let Some(other) = self.sources.claim(&table, &source)
         {
-            self.shared.insert(table, format!("the tables {other} and {source}"));
+            self.shared.insert(table, format!("both the tables {other} and {source}"));
+        }
+    }
+
+    /// The columns can show several sources even to a task that has just started.
+    pub fn note_columns(&mut self, settings: &Settings, name: &TableName, table: &Table) {
+        if find_column(&table.columns, SHARD_COLUMN).is_some() {
+            self.shared.insert(self.identity(settings, name), "all merged tables".to_owned());
         }
     }
 
     pub fn check_truncate(&self, settings: &Settings, table: &TableName) -> Result<()> {
         let Some(feeders) = self.shared.get(&self.identity(settings, table)) else { return Ok(()) };
         Err(Error::data(format_args!(
-            "The truncate is refused, because it would delete the rows of both {feeders} from {table}. Give each a \
+            "The truncate is refused, because it would delete the rows of {feeders} from {table}. Give each a \
              table of its own, or set truncate.enabled=false and delete the rows manually."
         )))
     }
 
     fn note_topic(&mut self, settings: &Settings, table: &str, topic: &str, original: &str) {
         if let Some(other) = self.topics.claim(table, original) {
-            self.shared.insert(table.to_owned(), format!("the topics {other} and {original}"));
+            self.shared.insert(table.to_owned(), format!("both the topics {other} and {original}"));
         }
         // With a fixed name or a mapping, the user has chosen the table.
         let is_derived =

@@ -276,6 +276,9 @@ fn a_truncate_is_refused_if_anything_else_feeds_its_table() -> Result<()> {
             }
             assert_eq!(file.rows("SELECT id FROM t").is_empty(), cause.is_none());
         }
+        let file = File::new("CREATE TABLE a (id, __dbz__physicaltableidentifier)");
+        let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&[("truncate.enabled", "true")])).await?;
+        assert!(sink.put([change("a", "x", "t")]).await.unwrap_err().is_permanent());
         Ok(())
     })
 }
