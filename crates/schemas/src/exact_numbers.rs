@@ -1,4 +1,4 @@
-//! Keeps the numbers of a JSON text that a 64-bit number would round, such as the maximum of a `DECIMAL(38)`.
+//! Keeps the numbers of a JSON text that a 64-bit number would change, such as `1.10` or the maximum of a `DECIMAL(38)`.
 //!
 //! `serde_json` can keep all digits only with a feature that would change every user in the binary. So such a number is
 //! replaced by an integer that the text does not have, and is put back after the schema is written.
@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::json_text::Fractions;
+use crate::json_text::{Fractions, number_text};
 
 /// Every integer of so many digits fits 64 bits.
 const SAFE_DIGITS: usize = 18;
@@ -22,17 +22,17 @@ pub(crate) struct Placeholders {
 }
 
 impl Placeholders {
-    /// Gives `None` if no number of the texts would be rounded.
+    /// Gives `None` if no number of the texts would be changed.
     pub fn for_texts<'a>(texts: impl Iterator<Item = &'a str> + Clone, fractions: Fractions) -> Option<Self> {
         let mut literals = texts.flat_map(|text| numbers(text).map(move |range| &text[range]));
-        literals.clone().find(|literal| is_rounded(literal, fractions))?;
+        literals.clone().find(|literal| is_changed(literal, fractions))?;
         let taken = literals.by_ref().filter_map(|literal| literal.parse().ok()).collect();
         Some(Placeholders { fractions, numbers: BTreeMap::new(), taken, last: u64::MAX })
     }
 
     pub fn insert(&mut self, text: &str) -> String {
         replace_numbers(text, |literal| {
-            if !is_rounded(literal, self.fractions) {
+            if !is_changed(literal, self.fractions) {
                 return None;
             }
             self.last = (0..self.last).rev().find(|number| !self.taken.contains(number))?;
@@ -41,9 +41,52 @@ impl Placeholders {
         })
     }
 
-    pub fn restore(&self, text: &str) -> String {
-        replace_numbers(text, |literal| self.numbers.get(&literal.parse().ok()?).cloned())
+    pub fn restore(&self, text: &str, spelling: Spelling) -> String {
+        replace_numbers(text, |placeholder| {
+            let literal = self.numbers.get(&placeholder.parse().ok()?)?;
+            Some(spelling(literal).unwrap_or_else(|| literal.clone()))
+        })
     }
+}
+
+/// A way to write a number. `None` leaves it as it is.
+pub(crate) type Spelling = fn(&str) -> Option<String>;
+
+/// The text of Java's `BigDecimal`, which Confluent's registry stores. It keeps trailing zeros.
+pub(crate) fn as_big_decimal(literal: &str) -> Option<String> {
+    let (mantissa, exponent) = literal.split_once(['e', 'E']).unwrap_or((literal, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let all = format!("{whole}{fraction}");
+    let (sign, digits) = match all.trim_start_matches(['-', '0']) {
+        "" => ("", "0"),
+        digits => (if all.starts_with('-') { "-" } else { "" }, digits),
+    };
+    let scale = fraction.len() as i64 - i64::from(exponent.parse::<i32>().ok()?);
+    let power = digits.len() as i64 - 1 - scale;
+    let with_point = |position: usize| match digits.split_at(position) {
+        (before, "") => format!("{sign}{before}"),
+        (before, after) => format!("{sign}{before}.{after}"),
+    };
+    Some(if scale < 0 || power < -6 {
+        format!("{}E{power:+}", with_point(1))
+    } else if power < 0 {
+        format!("{sign}0.{}{digits}", "0".repeat((-power - 1) as usize))
+    } else {
+        with_point(power as usize + 1)
+    })
+}
+
+/// The text of the 64-bit number, if that has the same value.
+pub(crate) fn as_shortest(literal: &str) -> Option<String> {
+    if is_rounded(literal, Fractions::Decimal) {
+        return None;
+    }
+    Some(number_text(&literal.parse().ok()?, Fractions::Decimal))
+}
+
+fn is_changed(literal: &str, fractions: Fractions) -> bool {
+    let may_be_respelled = fractions == Fractions::Decimal && literal.parse::<u64>().is_err();
+    is_rounded(literal, fractions) || (may_be_respelled && as_big_decimal(literal) != as_shortest(literal))
 }
 
 /// The nearest doubles of those numbers in a text that no double holds exactly enough to print them again.

@@ -96,7 +96,7 @@ fn write_string(string: &str, text: &mut String) {
     text.push('"');
 }
 
-fn number_text(number: &Number, fractions: Fractions) -> String {
+pub(crate) fn number_text(number: &Number, fractions: Fractions) -> String {
     let Some(float) = number.as_f64().filter(|_| number.is_f64()) else { return number.to_string() };
     let plain = if fractions == Fractions::Double { 1e-3..1e7 } else { 1e-6..1e21 };
     let with_point =

@@ -4,7 +4,7 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use crate::avro::{Avro, Form, Unions};
-use crate::exact_numbers::Placeholders;
+use crate::exact_numbers::{Placeholders, Spelling, as_big_decimal, as_shortest};
 use crate::json::Json;
 use crate::json_text::Fractions;
 use crate::protobuf::{self, Protobuf};
@@ -57,7 +57,7 @@ pub struct Import {
 #[derive(Debug)]
 pub struct Schema(pub(crate) Parsed, Option<Box<Exact>>);
 
-/// A second copy of a schema whose numbers the first one has rounded. Only texts are made from it.
+/// A second copy of a schema whose numbers the first one has changed. Only texts are made from it.
 #[derive(Debug)]
 struct Exact {
     parsed: Parsed,
@@ -172,8 +172,13 @@ impl Schema {
     pub fn sorted(&self) -> String {
         match &self.0 {
             Parsed::Protobuf(protobuf) => protobuf.sorted(),
-            _ => self.normalized(),
+            _ => self.with_short_numbers(true),
         }
+    }
+
+    /// The text by which a registry compares, and which releases up to 0.3 stored: `1.10` in a JSON Schema is `1.1`.
+    pub fn with_short_numbers(&self, normalize: bool) -> String {
+        self.with_exact_numbers(self.for_texts().text(normalize), as_shortest)
     }
 
     /// The text that the first releases stored, if it says less than the schema: numbers are rounded to 64 bits, and
@@ -183,20 +188,20 @@ impl Schema {
             Parsed::Protobuf(protobuf) => protobuf.rounded(),
             other => self.1.as_ref().map(|_| other.text(false))?,
         };
-        (text != self.canonical()).then_some(text)
+        (text != self.with_short_numbers(false)).then_some(text)
     }
 
     fn text(&self, normalize: bool) -> String {
-        self.with_exact_numbers(self.for_texts().text(normalize))
+        self.with_exact_numbers(self.for_texts().text(normalize), as_big_decimal)
     }
 
     fn for_texts(&self) -> &Parsed {
         self.1.as_ref().map_or(&self.0, |exact| &exact.parsed)
     }
 
-    fn with_exact_numbers(&self, text: String) -> String {
+    fn with_exact_numbers(&self, text: String, spelling: Spelling) -> String {
         match &self.1 {
-            Some(exact) => exact.placeholders.restore(&text),
+            Some(exact) => exact.placeholders.restore(&text, spelling),
             None => text,
         }
     }
@@ -206,7 +211,7 @@ impl Schema {
     pub fn formatted(&self, style: &str) -> Result<Option<String>, Error> {
         match (self.for_texts(), style.to_ascii_lowercase().as_str()) {
             (Parsed::Avro(avro), "resolved") => {
-                Ok(Some(self.with_exact_numbers(avro.resolved().map_err(Error::Schema)?)))
+                Ok(Some(self.with_exact_numbers(avro.resolved().map_err(Error::Schema)?, as_big_decimal)))
             }
             (Parsed::Protobuf(protobuf), "serialized") => Ok(Some(protobuf.serialized())),
             (Parsed::Protobuf(protobuf), "ignore_extensions") => Ok(Some(protobuf.without_extensions())),

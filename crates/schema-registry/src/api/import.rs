@@ -5,9 +5,10 @@ use gateway::ApiError;
 use schemas::{Format, Schema};
 use serde::de::IgnoredAny;
 
+use super::matching::Candidate;
 use super::registration::Proposal;
 use super::{Call, parsing};
-use crate::content::Content;
+use crate::content::{Content, Forms};
 use crate::subject;
 
 impl Call<'_> {
@@ -33,19 +34,25 @@ impl Call<'_> {
         Ok(if is_stored_form { sent } else { Content { schema: candidate.parsed.canonical(), ..sent } })
     }
 
-    /// The content of a new version. If an import has kept the very text that is sent, the schema gets that id in other
-    /// subjects too.
-    pub fn known_spelling(self, subject: &str, content: Content, sent: &str) -> Content {
+    /// The content of a new version. If an earlier release has stored it with shorter numbers, or an import has kept the
+    /// very text that is sent, the schema gets that id in other subjects too.
+    pub fn known_spelling(self, subject: &str, candidate: Candidate, sent: &str) -> Content {
+        let Candidate { content, parsed, is_normalized } = candidate;
         let Some(context) = self.state.context(subject::context(subject)) else { return content };
         let is_known = |content: &Content| {
             context.with_guid(content.guid()).any(|(_, registered)| *registered.origin.content == *content)
         };
-        // A request without a text inherits one.
-        if sent.trim().is_empty() || content.schema == sent || is_known(&content) {
+        if is_known(&content) {
             return content;
         }
-        let as_sent = Content { schema: sent.to_owned(), ..content.clone() };
-        if is_known(&as_sent) { as_sent } else { content }
+        let shortened = (parsed.format() == Format::Json).then(|| parsed.with_short_numbers(is_normalized));
+        // A request without a text inherits one.
+        let as_sent = (!is_normalized && !sent.trim().is_empty()).then(|| sent.to_owned());
+        let others = shortened.into_iter().chain(as_sent).filter(|text| *text != content.schema);
+        let known = others
+            .map(|schema| Content { schema, forms: Forms::default(), ..content.clone() })
+            .find(is_known);
+        known.unwrap_or(content)
     }
 }
 

@@ -34,11 +34,17 @@ impl<'a> Call<'a> {
             let stored = &*version.content;
             let is_inlined = may_be_inlined && !stored.references.is_empty();
             let form = Form { is_normalized, is_inlined };
+            let hash_of =
+                |content: &Content| content.forms.get(form, || self.text_in(form, &version.subject, content));
+            // The stored text of a JSON Schema can compare differently from the sent one: `1.5e1` is stored as `15`.
+            let is_wanted = |found| {
+                found == hash || (candidate.parsed.format() == Format::Json && hash_of(wanted) == Some(found))
+            };
             (&stored.schema_type, &stored.rule_set) == (&wanted.schema_type, &wanted.rule_set)
                 && !schemas::is_cancelled()
                 && has_metadata_of(version, wanted)
                 && (is_inlined || BTreeSet::from_iter(&stored.references) == references)
-                && stored.forms.get(form, || self.text_in(form, version)) == Some(hash)
+                && hash_of(stored).is_some_and(is_wanted)
         };
         let is_equal = |version: &&Version| *version.content == *wanted;
         // Karapace sorts what it stores, so the order in which the producers write the members is lost.
@@ -55,9 +61,8 @@ impl<'a> Call<'a> {
             .or_else(|| versions.rev().find(is_sorted_copy))
     }
 
-    fn text_in(self, form: Form, version: &Version) -> Option<String> {
-        let mut parsed =
-            parsing::parse(self.state, subject::context(&version.subject), &version.content).ok()?;
+    fn text_in(self, form: Form, subject: &str, content: &Content) -> Option<String> {
+        let mut parsed = parsing::parse(self.state, subject::context(subject), content).ok()?;
         if form.is_inlined {
             parsed = Schema::parse(Format::Avro, &parsed.formatted("resolved").ok()??, &[]).ok()?;
         }
@@ -66,7 +71,7 @@ impl<'a> Call<'a> {
 }
 
 fn compared_text(schema: &Schema, is_normalized: bool) -> String {
-    if is_normalized { schema.sorted() } else { schema.canonical() }
+    if is_normalized { schema.sorted() } else { schema.with_short_numbers(false) }
 }
 
 /// The number of the version counts only if the wanted metadata has one.

@@ -250,10 +250,7 @@ impl<'a> Call<'a> {
                 return self.registered_as(found, Vec::new());
             }
             self.check_new(subject, &candidate, &config)?;
-            match candidate.is_normalized {
-                true => candidate.content,
-                false => self.known_spelling(subject, candidate.content, &proposal.schema),
-            }
+            self.known_spelling(subject, candidate, &proposal.schema)
         };
         let number = self.number(subject, proposal.version, is_import)?;
         if !is_import && self.notes_number(subject, &proposal, &content) {

@@ -154,21 +154,27 @@ fn a_type_may_move_to_another_package_if_it_still_fits() {
 #[test]
 fn numbers_keep_their_value() {
     let nines = "9".repeat(38);
-    // The spelling changes only where the value does not.
+    // The sent text, that of Java's `BigDecimal`, and that of release 0.3.
     let rows = [
-        (nines.as_str(), nines.as_str()),
-        ("-9223372036854775809", "-9223372036854775809"),
-        ("0.10000000000000000001", "0.10000000000000000001"),
-        ("1e-400", "1e-400"),
-        ("1.50", "1.5"),
-        ("1000000000000000000000000", "1E+24"),
+        [nines.as_str(); 3],
+        ["-9223372036854775809"; 3],
+        ["0.10000000000000000001"; 3],
+        ["1e-400", "1E-400", "1e-400"],
+        ["1.50", "1.50", "1.5"],
+        ["1e3", "1E+3", "1000.0"],
+        ["1.5e1", "15", "15.0"],
+        ["-0.00", "0.00", "-0.0"],
+        ["-1.0e-6", "-0.0000010", "-0.000001"],
+        ["0.00000010", "1.0E-7", "1E-7"],
+        ["1000000000000000000000000", "1000000000000000000000000", "1E+24"],
     ];
-    for (sent, stored) in rows {
+    for [sent, stored, short] in rows {
         let text =
             |number| format!(r#"{{"const":18446744073709551614,"maximum":{number},"title":"\"{nines}"}}"#);
         let schema = parse(Format::Json, &format!("/* \" */ {} // {nines}", text(sent)));
         assert_eq!([schema.canonical(), schema.normalized()], [text(stored), text(stored)]);
-        assert_eq!(schema.rounded().is_some(), sent == stored);
+        assert_eq!(schema.with_short_numbers(false), text(short));
+        assert_eq!(schema.rounded().is_some(), sent == short);
     }
     let import = format!(r#"{{"type":"fixed","name":"F","size":16,"max":{nines}}}"#);
     let schema = parse_with(Format::Avro, r#"["F"]"#, &[("F", &import)]);
