@@ -45,6 +45,30 @@ impl Charset {
         }
     }
 
+    /// Whether [`Charset::encode`] keeps every character.
+    #[inline]
+    pub fn can_encode(self, text: &Str) -> bool {
+        match self {
+            Charset::Ascii => text.is_ascii(),
+            Charset::Latin1 => text.chars().all(|character| character <= '\u{ff}'),
+            _ => true,
+        }
+    }
+
+    /// Whether [`Charset::decode`] has made `text` of `bytes` without a replacement.
+    #[inline]
+    pub fn is_intact(self, bytes: &Bytes, text: &Str) -> bool {
+        match self {
+            Charset::Utf8 => text.as_bytes_ref() == bytes,
+            Charset::Ascii => bytes.is_ascii(),
+            Charset::Latin1 => true,
+            _ if !text.contains('\u{fffd}') => true,
+            _ => [Charset::Utf16Big, Charset::Utf16Little]
+                .iter()
+                .any(|order| bytes.ends_with(&order.encode(text))),
+        }
+    }
+
     #[inline]
     pub fn decode(self, bytes: &Bytes) -> Str {
         match (self, &bytes[..]) {

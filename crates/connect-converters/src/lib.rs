@@ -9,6 +9,7 @@ mod json;
 mod json_schema;
 #[cfg(test)]
 mod limit_tests;
+mod losses;
 mod names;
 mod plain;
 mod protobuf;
@@ -17,6 +18,8 @@ mod registry;
 use connect_api::Plugins;
 
 pub use json::JsonConverter;
+pub use json::parse::{Node as JsonNode, Parser as JsonParser};
+pub use json::write::numeric_decimal;
 
 /// Adds all converters and header converters to the catalog.
 pub fn register(plugins: &mut Plugins) {

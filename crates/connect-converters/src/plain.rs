@@ -7,6 +7,7 @@ use connect_api::{
 
 use crate::JsonConverter;
 use crate::charset::Charset;
+use crate::losses::{Loss, Losses};
 
 /// A converter that needs neither the topic nor the headers.
 pub(crate) trait Codec: 'static {
@@ -43,6 +44,10 @@ impl<C: Codec> HeaderConverter for Plain<C> {
 
     fn decode_header(&mut self, _: &str, _: &str, bytes: Option<&Bytes>) -> Result<Data> {
         self.0.read(bytes)
+    }
+
+    fn set_health(&mut self, health: Health) {
+        self.0.set_health(health);
     }
 }
 
@@ -93,6 +98,7 @@ fn own_schema(kind: Type) -> Schema {
 struct Text {
     charset: Charset,
     schema: Schema,
+    losses: Losses,
 }
 
 impl Text {
@@ -110,21 +116,38 @@ impl Text {
 
     fn new(config: &Config) -> Result<Text> {
         let charset = Charset::named(config.string("converter.encoding")).unwrap_or(Charset::Utf8);
-        Ok(Text { charset, schema: own_schema(Type::String) })
+        Ok(Text { charset, schema: own_schema(Type::String), losses: Losses::default() })
     }
 }
 
 impl Codec for Text {
     fn write(&mut self, data: &Data) -> Result<Option<Bytes>> {
-        Ok(match &data.value {
-            Value::Null => None,
-            Value::String(text) => Some(self.charset.encode(text)),
-            other => Some(self.charset.encode(&other.to_string().into())),
-        })
+        let text = match &data.value {
+            Value::Null => return Ok(None),
+            Value::String(text) => text,
+            other => &other.to_string().into(),
+        };
+        if values::has_milliseconds(&data.value) {
+            self.losses.count(Loss::Milliseconds, None);
+        }
+        if !self.charset.can_encode(text) {
+            self.losses.count(Loss::UnmappableCharacter, None);
+        }
+        Ok(Some(self.charset.encode(text)))
     }
 
     fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data> {
-        Ok(Data::new(self.schema.clone(), bytes.map(|bytes| self.charset.decode(bytes))))
+        let Some(bytes) = bytes else { return Ok(Data::new(self.schema.clone(), Value::Null)) };
+        let text = self.charset.decode(bytes);
+        // This is no error, because many sinks read a binary key as a string and never use it.
+        if !self.charset.is_intact(bytes, &text) {
+            self.losses.count(Loss::InvalidText, None);
+        }
+        Ok(Data::new(self.schema.clone(), text))
+    }
+
+    fn set_health(&mut self, health: Health) {
+        self.losses.set_health(health);
     }
 }
 
@@ -209,6 +232,12 @@ impl Codec for Guessing {
     }
 
     fn read(&mut self, bytes: Option<&Bytes>) -> Result<Data> {
-        Ok(bytes.map_or(Data::NULL, |bytes| values::parse(&String::from_utf8_lossy(bytes))))
+        let Some(bytes) = bytes else { return Ok(Data::NULL) };
+        Ok(match std::str::from_utf8(bytes) {
+            // A null is written as a header without bytes, so this is text.
+            Ok("null") => "null".into(),
+            Ok(text) => values::parse_lossless(text),
+            Err(_) => bytes.clone().into(),
+        })
     }
 }

@@ -85,6 +85,8 @@ pub fn to_decimal(value: &Value, scale: i32) -> Result<Decimal> {
         Value::String(text) => text.parse(),
         Value::Float32(_) | Value::Float64(_) => java::double_text(to_f64(value)?).parse(),
         _ => match value.as_i64() {
+            // Kafka goes through a double, which gives the scale but rounds a large integer.
+            Some(number) if number.unsigned_abs() > 1 << f64::MANTISSA_DIGITS => Decimal::new(number, 0),
             Some(number) => java::double_text(number as f64).parse(),
             None => Err(unable(value, SchemaBuilder::decimal(scale).build())),
         },

@@ -3,7 +3,7 @@
 //! The text is a row of tokens: each of `: , { } [ ] "` that no backslash escapes, and the runs between them. As in
 //! Kafka, whatever follows the first complete value is dropped, so `1,2` is the number 1.
 
-use super::convert;
+use super::{convert, to_text};
 use crate::java::{Civil, DAY_MS};
 use crate::{Data, Decimal, Map, Schema, SchemaBuilder, Type, Value};
 
@@ -18,6 +18,26 @@ pub fn parse(text: &str) -> Data {
         return literal;
     }
     Tokens(text).value(0).unwrap_or_else(|| text.into())
+}
+
+/// Like [`parse`], but text that [`to_text`] would not give back, such as `00420` or `12:30`, stays a string. Only the
+/// spacing in an array or a map may differ.
+pub fn parse_lossless(text: &str) -> Data {
+    let guess = parse(text);
+    let is_lossless = match &guess.value {
+        Value::String(_) => true,
+        Value::Array(_) | Value::Map(_) => without_spacing(text).eq(to_text(&guess.value).bytes()),
+        other => to_text(other) == text,
+    };
+    if is_lossless { guess } else { text.into() }
+}
+
+fn without_spacing(text: &str) -> impl Iterator<Item = u8> {
+    let mut is_quoted = false;
+    text.bytes().filter(move |byte| {
+        is_quoted ^= *byte == b'"';
+        is_quoted || !byte.is_ascii_whitespace()
+    })
 }
 
 /// The text that is still to be read.

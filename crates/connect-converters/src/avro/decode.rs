@@ -34,7 +34,7 @@ impl Decoder<'_> {
             Wire::Integer => from_integer(schema()?, self.long()?)?,
             Wire::Float => f32::from_le_bytes(self.chunk()?).into(),
             Wire::Double => f64::from_le_bytes(self.chunk()?).into(),
-            Wire::String => Str::from_bytes(self.sized()?).into(),
+            Wire::String => self.string()?,
             Wire::Bytes => from_bytes(schema()?, self.sized()?)?,
             Wire::Fixed(size) => from_bytes(schema()?, self.take(*size)?)?,
             Wire::Enum(symbols) => {
@@ -83,7 +83,7 @@ impl Decoder<'_> {
                 3 => f32::from_le_bytes(self.chunk()?).into(),
                 4 => i32::try_from(self.long()?).map_err(|_| malformed())?.into(),
                 5 => self.long()?.into(),
-                6 => Str::from_bytes(self.sized()?).into(),
+                6 => self.string()?,
                 7 => self.array(|decoder| decoder.anything(depth + 1))?,
                 _ => self.map(|decoder| Ok((decoder.anything(depth + 1)?, decoder.anything(depth + 1)?)))?,
             };
@@ -113,6 +113,17 @@ impl Decoder<'_> {
             }
             (0..count.unsigned_abs()).try_for_each(|_| item(self).map(|item| items.push(item)))?;
         }
+    }
+
+    fn string(&mut self) -> Result<Value> {
+        let bytes = self.sized()?;
+        let text = Str::from_bytes(bytes.clone());
+        if *text.as_bytes_ref() != bytes {
+            return Err(Error::data(
+                "An Avro string is not UTF-8. Correct the producer, or declare it as bytes.",
+            ));
+        }
+        Ok(text.into())
     }
 
     fn boolean(&mut self) -> Result<Value> {

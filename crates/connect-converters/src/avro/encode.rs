@@ -3,6 +3,7 @@
 use connect_api::{Bytes, Error, Result, Schema, Struct, Type, Value};
 
 use super::layout::{Node, Wire};
+use crate::json::read::is_text_of;
 use crate::json::write::{time_number, wrong_type};
 
 /// The number of fields of the record `Anything`.
@@ -101,6 +102,15 @@ impl Encoder<'_> {
 
     /// A record of optional fields, of which the one for the value's type is set.
     fn anything(&mut self, value: &Value) -> Result<()> {
+        if let Value::Decimal(decimal) = value {
+            let double = decimal.to_f64();
+            if !is_text_of(double, &decimal.to_string()) {
+                return Err(Error::data(
+                    "A number has more digits than Avro holds without a schema. Write JSON, or Cast it.",
+                ));
+            }
+            return self.anything(&double.into());
+        }
         let field = match value.kind() {
             _ if value.is_null() => ANYTHING_FIELDS,
             Some(Type::Boolean) => 0,

@@ -1,6 +1,5 @@
 //! Kafka's `JsonConverter`: plain JSON, or an envelope `{"schema": ..., "payload": ...}`.
 
-pub(crate) mod changes;
 mod envelope;
 pub(crate) mod parse;
 pub(crate) mod read;
@@ -11,8 +10,8 @@ use std::rc::Rc;
 use connect_api::{Bytes, Config, ConfigDef, Data, Error, Health, Key, Result, Schema, Width};
 
 use crate::cache::Cache;
+use crate::losses::Losses;
 use crate::plain::{Codec, common_keys};
-use changes::ChangeWarnings;
 use parse::{Node, Parser};
 use read::Reader;
 use write::Writer;
@@ -41,7 +40,7 @@ pub struct JsonConverter {
     /// By the text of the schema in an envelope.
     schemas: Cache<Rc<str>, Option<Schema>>,
     buffer: Vec<u8>,
-    warnings: Rc<ChangeWarnings>,
+    losses: Losses,
 }
 
 impl JsonConverter {
@@ -85,8 +84,6 @@ impl JsonConverter {
             .transpose()
             .map_err(|error| Error::config(format_args!("schema.content is invalid: {error}")))?;
         let entries_max = config.integer("schemas.cache.size");
-        let keeps_nulls =
-            (!config.is_set("replace.null.with.default")).then_some("replace.null.with.default=false");
         Ok(JsonConverter {
             style,
             has_envelope: config.boolean("schemas.enable"),
@@ -94,7 +91,7 @@ impl JsonConverter {
             openings: Cache::new(entries_max),
             schemas: Cache::new(entries_max),
             buffer: Vec::new(),
-            warnings: Rc::new(ChangeWarnings::new(keeps_nulls)),
+            losses: Losses::default(),
         })
     }
 
@@ -126,7 +123,7 @@ impl JsonConverter {
             Some(schema) => (Some(schema.clone()), parser.document()?),
             None => self.open_envelope(&mut parser, &mut reader)?,
         };
-        Ok(Data { value: reader.payload(schema.as_ref(), &payload, &self.warnings)?, schema })
+        Ok(Data { value: reader.payload(schema.as_ref(), &payload, &parser, &self.losses)?, schema })
     }
 
     fn open_envelope<'a>(
@@ -175,7 +172,7 @@ impl Codec for JsonConverter {
     }
 
     fn set_health(&mut self, health: Health) {
-        self.warnings.set_health(health);
+        self.losses.set_health(health);
     }
 }
 

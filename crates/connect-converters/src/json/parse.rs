@@ -6,13 +6,14 @@ use std::borrow::Cow;
 use connect_api::{Bytes, Error, Result};
 
 use crate::charset::Charset;
+use crate::losses::Loss;
 
 const DEPTH_MAX: usize = 200;
 const NUMBER_BYTES_MAX: usize = 1000;
 
 /// A value that points into the text.
-#[derive(Debug)]
-pub(crate) enum Node<'a> {
+#[derive(Debug, PartialEq)]
+pub enum Node<'a> {
     /// The text is blank.
     Missing,
     Null,
@@ -66,7 +67,11 @@ pub(crate) fn text_of(bytes: &Bytes) -> Result<Cow<'_, str>> {
             return Ok(text.strip_prefix('\u{feff}').unwrap_or(text).into());
         }
     };
-    Ok(String::from(charset.decode(bytes)).into())
+    let text = charset.decode(bytes);
+    if !charset.is_intact(bytes, &text) {
+        return Err(invalid("it is neither UTF-8 nor UTF-16"));
+    }
+    Ok(String::from(text).into())
 }
 
 fn invalid(why: impl std::fmt::Display) -> Error {
@@ -75,19 +80,36 @@ fn invalid(why: impl std::fmt::Display) -> Error {
     ))
 }
 
-pub(crate) struct Parser<'a> {
+/// Reads JSON, and keeps the text of its numbers.
+pub struct Parser<'a> {
     text: &'a str,
     at: usize,
     depth: usize,
+    has_lone_surrogate: bool,
 }
 
 impl<'a> Parser<'a> {
     pub fn new(text: &'a str) -> Parser<'a> {
-        Parser { text, at: 0, depth: 0 }
+        Parser { text, at: 0, depth: 0, has_lone_surrogate: false }
     }
 
     pub fn document(&mut self) -> Result<Node<'a>> {
         if self.next_token().is_none() { Ok(Node::Missing) } else { self.value() }
+    }
+
+    /// The value, if the text is one valid value and nothing more.
+    pub fn exact_document(&mut self) -> Option<Node<'a>> {
+        let node = self.value().ok()?;
+        self.loss().is_none().then_some(node)
+    }
+
+    /// What the values that were read lack of the whole text.
+    pub(crate) fn loss(&self) -> Option<Loss> {
+        // Programs in C often send the zero that ends their string.
+        if self.rest().iter().any(|byte| *byte > b' ') {
+            return Some(Loss::TrailingText);
+        }
+        self.has_lone_surrogate.then_some(Loss::InvalidText)
     }
 
     pub fn value_and_text(&mut self) -> Result<(Node<'a>, &'a str)> {
@@ -225,10 +247,9 @@ impl<'a> Parser<'a> {
         let first = unit(self.rest()).ok_or_else(|| self.expected("an escape"))?;
         let second = self.rest()[5..].strip_prefix(b"\\").and_then(unit);
         // A string of Rust cannot hold half of a surrogate pair.
-        let character = char::decode_utf16([first].into_iter().chain(second))
-            .next()
-            .and_then(Result::ok)
-            .unwrap_or('\u{fffd}');
+        let character = char::decode_utf16([first].into_iter().chain(second)).next().and_then(Result::ok);
+        self.has_lone_surrogate |= character.is_none();
+        let character = character.unwrap_or('\u{fffd}');
         self.at += character.len_utf16() * 6 - 1;
         Ok(character)
     }

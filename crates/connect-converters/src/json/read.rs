@@ -1,16 +1,16 @@
 //! Parsed JSON to values. As in Kafka, a primitive of the wrong JSON type reads as 0, false or null, but with a warning.
 
-use std::rc::Rc;
-
 use base64::Engine;
 use base64::engine::{GeneralPurpose, GeneralPurposeConfig};
-use connect_api::{Bytes, Decimal, Error, Field, Logical, Map, Result, Schema, Struct, Type, Value};
+use connect_api::{
+    BigDecimal, Bytes, Decimal, Error, Logical, Map, Result, Schema, Struct, Type, Value, exact,
+};
 
 use super::Style;
-use super::changes::{Change, ChangeWarnings};
-use super::parse::Node;
+use super::parse::{Node, Parser};
 use crate::budget::Budget;
 use crate::json_schema::is_union;
+use crate::losses::{Loss, Losses};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
@@ -20,36 +20,60 @@ const BASE64: GeneralPurpose = GeneralPurpose::new(
 pub(crate) struct Reader {
     style: Style,
     pub budget: Budget,
-    warnings: Option<Rc<ChangeWarnings>>,
-    /// A change that waits for the name of its field.
-    change: Option<Change>,
+    /// `None` while a schema's defaults are read.
+    losses: Option<Losses>,
+    /// The losses that wait for the name of their field.
+    pending: Vec<Loss>,
 }
 
 impl Reader {
     pub fn new(style: Style, encoded_bytes: usize) -> Reader {
-        Reader { style, budget: Budget::for_bytes(encoded_bytes), warnings: None, change: None }
+        Reader { style, budget: Budget::for_bytes(encoded_bytes), losses: None, pending: Vec::new() }
     }
 
-    /// Reads a record's value, and warns of what that changes.
+    /// Reads the record's value that `parser` has given, and counts what that loses.
     pub fn payload(
         &mut self,
         schema: Option<&Schema>,
         node: &Node<'_>,
-        warnings: &Rc<ChangeWarnings>,
+        parser: &Parser<'_>,
+        losses: &Losses,
     ) -> Result<Value> {
-        self.warnings = Some(Rc::clone(warnings));
-        self.change = None;
+        self.losses = Some(losses.clone());
+        self.pending.clear();
         let value = self.value(schema, Some(node))?;
-        self.report_change(None);
+        self.pending.extend(parser.loss());
+        self.count_pending(0, None);
         Ok(value)
     }
 
-    #[inline]
-    fn report_change(&mut self, field: Option<&Field>) {
-        if let Some(change) = self.change.take()
-            && let Some(warnings) = &self.warnings
+    fn count_pending(&mut self, first: usize, field: Option<&str>) {
+        let Some(losses) = &self.losses else { return };
+        for loss in self.pending.drain(first..) {
+            losses.count(loss, field);
+        }
+    }
+
+    /// A short text needs no closer look, unless it is out of the float's range.
+    fn float<T>(&mut self, node: &Node<'_>, is_exact: fn(&str) -> bool) -> T
+    where
+        T: std::str::FromStr + Default + PartialEq + Copy + Into<f64>,
+    {
+        let number: T = float(node);
+        if let Node::Integer(text) | Node::Fraction(text) = node
+            && (text.len() > f32::DIGITS as usize || !number.into().is_normal())
+            && !is_exact(text)
+            && !is_text_of(number.into(), text)
         {
-            warnings.warn(change, field);
+            self.pending.push(Loss::RoundedFloat);
+        }
+        number
+    }
+
+    fn put(&mut self, map: &mut Map, key: Value, value: Value) {
+        let (index, earlier) = map.insert_full(key, value);
+        if earlier.is_some_and(|earlier| earlier != map[index]) {
+            self.pending.push(Loss::DuplicateKey);
         }
     }
 
@@ -62,9 +86,9 @@ impl Reader {
             return Ok(number);
         }
         let number = integer(node)?;
-        let is_whole = matches!(node, Node::Fraction(text) if text.parse() == Ok(number as f64));
+        let is_whole = matches!(node, Node::Fraction(text) if text.parse() == Ok(number as f64) && text.parse().ok() == Some(BigDecimal::from(number)));
         if !is_whole || T::try_from(number).is_err() {
-            self.change = Some(Change::Misfit);
+            self.pending.push(Loss::Misfit);
         }
         Ok(number)
     }
@@ -76,7 +100,10 @@ impl Reader {
         let node = match (node, schema.default_value()) {
             (None | Some(Node::Null), Some(default)) if self.style.replaces_null => {
                 if node.is_some() && schema.is_optional() {
-                    self.change = Some(Change::ReplacedNull);
+                    self.pending.push(Loss::ReplacedNull(match self.style.is_json_schema {
+                        true => "Set its key ignore.default.for.nullables=true, and reset the offsets.",
+                        false => "Set its key replace.null.with.default=false, and reset the offsets.",
+                    }));
                 }
                 return self.budget.copy(default);
             }
@@ -94,7 +121,7 @@ impl Reader {
             return read_logical(logical, schema, node);
         }
         if is_misfit(schema.kind(), node) {
-            self.change = Some(Change::Misfit);
+            self.pending.push(Loss::Misfit);
         }
         Ok(match schema.kind() {
             Type::Boolean => matches!(node, Node::Boolean(true)).into(),
@@ -102,8 +129,8 @@ impl Reader {
             Type::Int16 => (self.integer::<i16>(node)? as i16).into(),
             Type::Int32 => (self.integer::<i32>(node)? as i32).into(),
             Type::Int64 => self.integer::<i64>(node)?.into(),
-            Type::Float32 => float::<f32>(node).into(),
-            Type::Float64 => float::<f64>(node).into(),
+            Type::Float32 => self.float::<f32>(node, exact::is_f32).into(),
+            Type::Float64 => self.float::<f64>(node, exact::is_f64).into(),
             Type::String => node.as_str().into(),
             Type::Bytes => {
                 node.as_str().map(base64).transpose().map_err(|_| Error::data("Invalid bytes field"))?.into()
@@ -119,8 +146,11 @@ impl Reader {
         Ok(match node {
             Node::Missing | Node::Null => Value::Null,
             Node::Boolean(value) => (*value).into(),
-            Node::Integer(_) => self.integer::<i64>(node)?.into(),
-            Node::Fraction(_) => float::<f64>(node).into(),
+            Node::Integer(text) => {
+                text.parse().map(Value::Int64).or_else(|_| text.parse().map(Value::Decimal))?
+            }
+            Node::Fraction(text) if exact::is_f64(text) => float::<f64>(node).into(),
+            Node::Fraction(text) => Value::Decimal(text.parse()?),
             Node::String(text) => Value::from(&**text),
             Node::Array(_) => self.array(None, node)?,
             Node::Object(_) => self.object(None, node)?,
@@ -138,7 +168,8 @@ impl Reader {
         let mut map = Map::new();
         map.reserve(node.members().len());
         for (name, member) in node.members() {
-            map.put(&**name, self.value(schema, Some(member))?);
+            let value = self.value(schema, Some(member))?;
+            self.put(&mut map, Value::from(&**name), value);
         }
         map.sort_as_java();
         Ok(map.into())
@@ -172,7 +203,9 @@ impl Reader {
                     )));
                 }
             };
-            map.put(self.value(schema.key_schema(), key)?, self.value(schema.value_schema(), value)?);
+            let key = self.value(schema.key_schema(), key)?;
+            let value = self.value(schema.value_schema(), value)?;
+            self.put(&mut map, key, value);
         }
         map.sort_as_java();
         Ok(map.into())
@@ -191,13 +224,20 @@ impl Reader {
             let in_place =
                 schema.fields().get(index).filter(|field| field.name.as_bytes_ref() == name.as_bytes());
             if let Some(field) = in_place.or_else(|| schema.field(name)) {
-                nodes[field.index] = Some(member);
+                if nodes[field.index].replace(member).is_some_and(|earlier| earlier != member) {
+                    self.pending.push(Loss::DuplicateKey);
+                }
+            } else if *member != Node::Null {
+                self.pending.push(Loss::UnknownField);
             }
         }
         let mut values = Vec::with_capacity(nodes.len());
+        let outer_losses = self.pending.len();
         for (field, node) in schema.fields().iter().zip(nodes) {
             let value = self.value(Some(&field.schema), node)?;
-            self.report_change(Some(field));
+            if self.pending.len() > outer_losses {
+                self.count_pending(outer_losses, Some(&field.name));
+            }
             // Only a null can break the schema here, and a nested struct has checked its own.
             if node.is_some()
                 && matches!(value, Value::Null | Value::Array(_) | Value::Map(_))
@@ -276,7 +316,10 @@ fn read_logical(logical: Logical, schema: &Schema, node: &Node<'_>) -> Result<Va
         }
         (Logical::Date, _, Some(days)) => return Ok(Value::Date(days)),
         (Logical::Time, _, Some(millis)) => return Value::time(millis),
-        (Logical::Timestamp, Node::Integer(_), _) => return integer(node).map(Value::Timestamp),
+        (Logical::Timestamp, Node::Integer(text), _) => {
+            let too_large = |_| Error::data("A Timestamp has more than 64 bits");
+            return text.parse().map(Value::Timestamp).map_err(too_large);
+        }
         (Logical::Decimal, ..) => "numeric or bytes",
         (Logical::Timestamp, ..) => "integral",
         _ => "integer",
@@ -302,6 +345,13 @@ fn float<T: std::str::FromStr + Default + PartialEq>(node: &Node<'_>) -> T {
         _ => return T::default(),
     };
     text.parse().ok().filter(|number| *number != T::default()).unwrap_or_default()
+}
+
+/// Whether the text is the float with more digits than it needs, as C prints 0.1 as `0.10000000000000001`.
+pub(crate) fn is_text_of(float: f64, text: &str) -> bool {
+    let Ok(decimal) = text.parse::<Decimal>() else { return false };
+    let precision = decimal.to_big().digits() as usize - 1;
+    format!("{float:.precision$e}").parse() == Ok(decimal)
 }
 
 fn base64(text: &str) -> Result<Bytes> {

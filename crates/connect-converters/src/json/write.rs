@@ -5,10 +5,18 @@ use std::io::Write;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use connect_api::java::DAY_MS;
-use connect_api::{Error, Logical, Map, Result, Schema, Struct, Type, Value};
+use connect_api::{Error, Logical, Map, Result, Schema, SchemaBuilder, Struct, Type, Value};
 
 use super::Style;
 use crate::json_schema::is_union;
+
+/// The parameter of a decimal that was a number in JSON.
+const IS_NUMBER: &str = "barnabas.json.number";
+
+/// A decimal that is a number in JSON, whatever `decimal.format` says. A reader could not know the scale of its Base64.
+pub fn numeric_decimal(scale: i32) -> SchemaBuilder {
+    SchemaBuilder::decimal(scale).parameter(IS_NUMBER, "true")
+}
 
 impl Style {
     /// Whether a map of this schema is an object. Otherwise it is an array of entries.
@@ -52,6 +60,7 @@ impl Writer<'_> {
             (_, Value::Struct(value)) => self.structure(schema, value)?,
             _ if value.kind().is_some() => self.display(value),
             (Some(schema), _) => self.logical(schema, value)?,
+            (None, Value::Decimal(decimal)) => self.display(decimal),
             (None, _) => {
                 let class = value.java_class();
                 return Err(Error::data(format!(
@@ -64,7 +73,11 @@ impl Writer<'_> {
 
     fn logical(&mut self, schema: &Schema, value: &Value) -> Result<()> {
         match value {
-            Value::Decimal(decimal) if self.style.has_numeric_decimals => self.display(decimal),
+            Value::Decimal(decimal)
+                if self.style.has_numeric_decimals || schema.parameter(IS_NUMBER).is_some() =>
+            {
+                self.display(decimal)
+            }
             Value::Decimal(decimal) => self.base64(&decimal.to_bytes_for(schema)?),
             _ => self.display(time_number(schema, value)?),
         }
@@ -85,6 +98,11 @@ impl Writer<'_> {
             let start = writer.out.len();
             writer.value(keys, key)?;
             if is_object && writer.out[start..] == *b"null" {
+                if map.contains_key("null") {
+                    return Err(Error::data(
+                        "A map has the keys null and \"null\", which are one name in JSON",
+                    ));
+                }
                 writer.out.truncate(start);
                 writer.string(b"null");
             }

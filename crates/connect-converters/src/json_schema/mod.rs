@@ -9,11 +9,11 @@ use std::sync::Arc;
 use barnabas_schema_client::{Format, Stored};
 use connect_api::{Config, ConfigDef, Data, Error, Health, Plugins, Result, Schema, Value};
 
-use crate::json::changes::ChangeWarnings;
 use crate::json::parse::{Parser, text_of};
 use crate::json::read::Reader;
 use crate::json::write::Writer;
 use crate::json::{Style, decimal_format, has_numeric_decimals};
+use crate::losses::Losses;
 use crate::registry::keys::{self, switch};
 use crate::registry::{self, Decoder, Mapping, Translation};
 
@@ -32,7 +32,7 @@ struct Settings {
 
 struct JsonSchema {
     settings: Settings,
-    warnings: Rc<ChangeWarnings>,
+    losses: Losses,
 }
 
 pub(crate) fn register(plugins: &mut Plugins) {
@@ -77,9 +77,7 @@ fn mapping(config: &Config) -> Box<dyn Mapping> {
         has_optional_properties: config.boolean("use.optional.for.nonrequired"),
         validates: config.boolean("json.fail.invalid.schema"),
     };
-    let keeps_nulls =
-        (!config.is_set("ignore.default.for.nullables")).then_some("ignore.default.for.nullables=true");
-    Box::new(JsonSchema { settings, warnings: Rc::new(ChangeWarnings::new(keeps_nulls)) })
+    Box::new(JsonSchema { settings, losses: Losses::default() })
 }
 
 impl Mapping for JsonSchema {
@@ -102,16 +100,19 @@ impl Mapping for JsonSchema {
         let settings = self.settings;
         let schema = schema::read(stored, settings, version)?;
         let stored = Arc::clone(stored);
-        let warnings = Rc::clone(&self.warnings);
+        let losses = self.losses.clone();
         Ok(Rc::new(move |payload| {
             if settings.validates {
                 stored.schema.decode_as(&stored.schema, payload, &[]).map_err(Error::data)?;
             }
             let text = text_of(payload)?;
+            let mut parser = Parser::new(&text);
+            let node = parser.value()?;
             let value = Reader::new(settings.style, payload.len()).payload(
                 schema.as_ref(),
-                &Parser::new(&text).value()?,
-                &warnings,
+                &node,
+                &parser,
+                &losses,
             )?;
             Ok(Data { schema: schema.clone(), value })
         }))
@@ -122,6 +123,6 @@ impl Mapping for JsonSchema {
     }
 
     fn set_health(&self, health: Health) {
-        self.warnings.set_health(health);
+        self.losses.set_health(health);
     }
 }

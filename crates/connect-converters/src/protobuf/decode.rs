@@ -5,18 +5,20 @@ use connect_api::{Decimal, Error, Logical, Map, Result, Schema, Struct, Type, Va
 use jiff::civil::Date;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value as Proto};
 
-use super::Settings;
 use super::schema::{is_proto2_optional, oneofs, plain_fields};
+use super::{Settings, TIME, TIMESTAMP};
 use crate::budget::Budget;
+use crate::losses::{Loss, Losses};
 
 pub(super) const EPOCH: Date = Date::constant(1970, 1, 1);
 
-pub(super) struct Decoder {
+pub(super) struct Decoder<'a> {
+    pub losses: &'a Losses,
     pub settings: Settings,
     pub budget: Budget,
 }
 
-impl Decoder {
+impl Decoder<'_> {
     /// A message is a struct, a logical value, or a wrapper of a primitive.
     pub fn message(&mut self, schema: &Schema, message: &DynamicMessage) -> Result<Value> {
         match (schema.logical(), schema.kind()) {
@@ -30,6 +32,9 @@ impl Decoder {
         let descriptor = message.descriptor();
         self.budget.spend_values(descriptor.fields().len())?;
         self.budget.spend_names(schema)?;
+        if message.unknown_fields().next().is_some() || message.extensions().next().is_some() {
+            self.losses.count(Loss::UnknownField, None);
+        }
         let (mut fields, mut values) = (schema.fields().iter(), Vec::with_capacity(schema.fields().len()));
         for (oneof, union) in oneofs(&descriptor).zip(&mut fields) {
             let branches = oneof.fields().zip(union.schema.fields());
@@ -59,7 +64,38 @@ impl Decoder {
     }
 
     fn field(&mut self, schema: &Schema, message: &DynamicMessage, field: &FieldDescriptor) -> Result<Value> {
-        self.value(Some(schema), &field.kind(), &message.get_field(field))
+        let value = message.get_field(field);
+        self.count_losses(&value, field);
+        self.value(Some(schema), &field.kind(), &value)
+    }
+
+    /// Counts the values of a field that its Connect type cannot hold.
+    fn count_losses(&self, value: &Proto, field: &FieldDescriptor) {
+        match value {
+            Proto::U64(number) if i64::try_from(*number).is_err() => {
+                self.losses.count(Loss::UnsignedInteger, Some(field.name()))
+            }
+            Proto::Message(time) if matches!(time.descriptor().full_name(), TIME | TIMESTAMP) => {
+                let nanos = time.get_field_by_name("nanos").and_then(|nanos| nanos.as_i32());
+                if nanos.is_some_and(|nanos| nanos % 1_000_000 != 0) {
+                    self.losses.count(Loss::Nanoseconds, Some(field.name()));
+                }
+            }
+            Proto::List(items) => {
+                for item in items {
+                    self.count_losses(item, field);
+                }
+            }
+            Proto::Map(entries) => {
+                for (key, item) in entries {
+                    if let Some(number) = key.as_u64() {
+                        self.count_losses(&Proto::U64(number), field);
+                    }
+                    self.count_losses(item, field);
+                }
+            }
+            _ => {}
+        }
     }
 
     fn named(&mut self, schema: Option<&Schema>, message: &DynamicMessage, name: &str) -> Result<Value> {
@@ -77,8 +113,8 @@ impl Decoder {
         self.budget.spend_values(1)?;
         Ok(match (value, schema.kind()) {
             (Proto::Bool(value), _) => (*value).into(),
-            (Proto::I32(number), Type::Int8) => (*number as i8).into(),
-            (Proto::I32(number), Type::Int16) => (*number as i16).into(),
+            (Proto::I32(number), Type::Int8) => i8::try_from(*number).map_err(|_| malformed())?.into(),
+            (Proto::I32(number), Type::Int16) => i16::try_from(*number).map_err(|_| malformed())?.into(),
             (Proto::I32(number), _) | (Proto::EnumNumber(number), Type::Int32) => (*number).into(),
             (Proto::I64(number), _) => (*number).into(),
             (Proto::U32(number), _) => i64::from(*number).into(),
@@ -116,6 +152,10 @@ impl Decoder {
                 self.named(schema.key_schema(), entry, "key")?,
                 self.named(schema.value_schema(), entry, "value")?,
             );
+        }
+        // A repeated message that only looks like the entry of a map may repeat its key.
+        if value.as_list().is_some_and(|entries| entries.len() > map.len()) {
+            self.losses.count(Loss::DuplicateKey, None);
         }
         let mut entries: Vec<_> = value.as_map().into_iter().flatten().collect();
         entries.sort_by_key(|(key, _)| *key);

@@ -9,11 +9,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use barnabas_schema_client::{Format, Stored};
-use connect_api::{Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
+use connect_api::{Config, ConfigDef, Data, Error, Health, Plugins, Result, Schema, Value};
 use prost_reflect::DynamicMessage;
 use prost_reflect::prost::Message;
 
 use crate::budget::Budget;
+use crate::losses::Losses;
 use crate::registry::keys::{self, switch};
 use crate::registry::{self, Decoder, Mapping, Translation};
 
@@ -56,6 +57,11 @@ struct Settings {
     has_proto2_optionals: bool,
 }
 
+struct Protobuf {
+    settings: Settings,
+    losses: Losses,
+}
+
 pub(crate) fn register(plugins: &mut Plugins) {
     registry::add(plugins, "io.confluent.connect.protobuf.ProtobufConverter", config_def, mapping);
 }
@@ -76,7 +82,7 @@ fn config_def() -> ConfigDef {
 }
 
 fn mapping(config: &Config) -> Box<dyn Mapping> {
-    Box::new(Settings {
+    let settings = Settings {
         has_full_names: config.boolean("enhanced.protobuf.schema.support"),
         scrubs_names: config.boolean("scrub.invalid.names"),
         replaces_null: !config.boolean("ignore.default.for.nullables"),
@@ -85,10 +91,11 @@ fn mapping(config: &Config) -> Box<dyn Mapping> {
         wraps_nullables: config.boolean("wrapper.for.nullables"),
         unwraps_root: config.boolean("wrapper.for.raw.primitives"),
         has_proto2_optionals: config.boolean("optional.for.proto2"),
-    })
+    };
+    Box::new(Protobuf { settings, losses: Losses::default() })
 }
 
-impl Mapping for Settings {
+impl Mapping for Protobuf {
     fn format(&self) -> Format {
         Format::Protobuf
     }
@@ -96,25 +103,33 @@ impl Mapping for Settings {
     fn translate(&self, schema: Option<&Schema>) -> Result<Translation> {
         let no_schema =
             || Error::data("ProtobufConverter needs records with a schema. Use JsonConverter for others.");
-        let (settings, schema) = (*self, schema.ok_or_else(no_schema)?.clone());
+        let settings = self.settings;
+        let schema = schema.ok_or_else(no_schema)?.clone();
         let (text, name) = text::write(&schema, settings)?;
         let file = schemas::Schema::parse(Format::Protobuf, &text, &[]).map_err(Error::data)?;
         let descriptor =
             file.message_descriptor(&file.message_indexes(&name).unwrap_or_default()).map_err(Error::data)?;
-        let encoder =
-            move |value: &Value| Ok(encode::root(&descriptor, &schema, value, settings)?.encode_to_vec());
+        let writer = encode::Encoder { settings, losses: self.losses.clone() };
+        let encoder = move |value: &Value| Ok(writer.message(&descriptor, &schema, value)?.encode_to_vec());
         Ok(Translation { text, message: Some(name), encoder: Box::new(encoder) })
     }
 
     fn decoder(&self, stored: &Arc<Stored>, message: &[u32], version: Option<i32>) -> Result<Decoder> {
-        let (settings, descriptor) = (*self, stored.schema.message_descriptor(message).map_err(Error::data)?);
+        let settings = self.settings;
+        let losses = self.losses.clone();
+        let descriptor = stored.schema.message_descriptor(message).map_err(Error::data)?;
         let schema = schema::read(&descriptor, settings, version)?;
         Ok(Rc::new(move |payload| {
             let message = DynamicMessage::decode(descriptor.clone(), payload.clone()).map_err(Error::data)?;
-            let value = decode::Decoder { settings, budget: Budget::for_bytes(payload.len()) }
-                .message(&schema, &message)?;
+            let value =
+                decode::Decoder { settings, losses: &losses, budget: Budget::for_bytes(payload.len()) }
+                    .message(&schema, &message)?;
             Ok(Data::new(schema.clone(), value))
         }))
+    }
+
+    fn set_health(&self, health: Health) {
+        self.losses.set_health(health);
     }
 }
 

@@ -1,8 +1,10 @@
-//! The warnings about values that reading JSON changes.
+//! A converter keeps a value, refuses it, or counts its change.
 
-use connect_api::{Data, Health, SchemaBuilder, Struct, Type, Value};
+use barnabas_schema_client::{Definition, Format};
+use connect_api::{Bytes, Data, Health, Map, Schema, SchemaBuilder, Struct, Type, Value};
 
-use crate::Subject;
+use crate::registry::foreign;
+use crate::{Subject, kafka};
 
 fn watched(name: &str, config: &[(&str, &str)]) -> (Subject, Health) {
     let mut subject = Subject::new(name, "changes", config);
@@ -19,6 +21,10 @@ fn a_value_that_does_not_fit_gives_a_warning_with_its_field() {
         ("int64", "9223372036854775807", "9223372036854775808"),
         ("int64", "null", r#""7""#),
         ("double", r#""-Infinity""#, r#""1.5""#),
+        ("double", "0.10000000000000001", "0.12345678901234567890123"),
+        ("double", "0e999", "1e999"),
+        ("float", "0.10000000149011612", "16777217"),
+        ("int64", "1e18", "9007199254740993.5"),
         ("boolean", "false", "1"),
         ("string", r#""""#, "1"),
     ] {
@@ -29,7 +35,7 @@ fn a_value_that_does_not_fit_gives_a_warning_with_its_field() {
         subject.decode(record(fitting)).unwrap();
         assert!(health.warnings().is_empty(), "{fitting}");
         subject.decode(record(misfit)).unwrap();
-        assert!(health.warnings()[0].starts_with("A JSON value in the field a does not fit"), "{misfit}");
+        assert!(health.warnings()[0].contains("in the field a."), "{misfit}");
     }
 }
 
@@ -42,7 +48,7 @@ fn floats_that_are_not_finite_are_read_back() {
 }
 
 #[test]
-fn a_replaced_null_gives_a_warning_unless_the_user_has_chosen_it() {
+fn a_replaced_null_is_counted() {
     let unit = SchemaBuilder::new(Type::String).optional().default_value("kg");
     let row = Struct::from_values(SchemaBuilder::structure().field("unit", unit).build(), vec![Value::Null]);
     for (name, key, keeps, replaces) in [
@@ -62,6 +68,118 @@ fn a_replaced_null_gives_a_warning_unless_the_user_has_chosen_it() {
             "{warning}"
         );
         assert_eq!(warnings(&[(key, keeps)]), "");
-        assert_eq!(warnings(&[(key, replaces)]), "");
+        assert_eq!(warnings(&[(key, replaces)]), warning);
     }
+}
+
+#[track_caller]
+fn assert_counted(health: &Health, part: &str, count: usize) {
+    let warnings = health.warnings();
+    let is_expected = |text: &String| text.contains(part) && text.ends_with(&format!(" {count}."));
+    assert!(warnings.len() == 1 && is_expected(&warnings[0]), "{part}: {warnings:?}");
+}
+
+#[test]
+fn dropped_parts_of_a_record_are_counted() {
+    let plain = ("schemas.enable", "false");
+    let typed = ("schema.content", r#"{"type":"struct","fields":[{"field":"a","type":"int8"}]}"#);
+    let cases: [(_, _, &[u8], &[u8], _); 7] = [
+        ("Json", plain, b"{}\n\0", b"{}\n{}", "after the first"),
+        ("Json", plain, br#"{"a":1,"a":1}"#, br#"{"a":1,"a":2}"#, "repeated name"),
+        ("Json", plain, br#""\ud83d\ude00\ufffd""#, br#""\ud83d""#, "U+FFFD"),
+        ("Json", typed, br#"{"a":1,"a":1}"#, br#"{"a":1,"a":2}"#, "repeated name"),
+        ("Json", typed, br#"{"a":1,"b":null}"#, br#"{"a":1,"b":2}"#, "schema lacks."),
+        ("String", ("converter.encoding", "UTF-8"), "\u{fffd}".as_bytes(), b"caf\xe9", "U+FFFD"),
+        ("String", ("converter.encoding", "UTF-16"), b"\xff\xfe\xfd\xff", b"\0a\0", "U+FFFD"),
+    ];
+    for (name, setting, whole, lossy, part) in cases {
+        let (mut subject, health) = watched(name, &[setting]);
+        for bytes in [whole, lossy, lossy] {
+            subject.decode(bytes).unwrap();
+        }
+        assert_counted(&health, part, 2);
+    }
+}
+
+#[test]
+fn what_writing_changes_is_counted() {
+    let latin = [("converter.encoding", "ISO-8859-1")];
+    let time = |millis| Data::schemaless(Value::Timestamp(millis));
+    let schema = SchemaBuilder::structure().field("n", Schema::optional(Type::Int32)).build();
+    let row = |value| Data::from(Struct::from_values(schema.clone(), vec![value]));
+    for (name, config, whole, lossy, part) in [
+        ("String", &latin[..], "é".into(), "€".into(), "question marks"),
+        ("String", &[], time(1000), time(1001), "milliseconds"),
+        ("Protobuf", &[], row(0.into()), row(Value::Null), "optional.for.nullables"),
+    ] {
+        let (mut subject, health) = watched(name, config);
+        subject.topic = "written-changes".to_owned();
+        for data in [&whole, &lossy, &lossy] {
+            subject.encode(data).unwrap();
+        }
+        assert_counted(&health, part, 2);
+    }
+}
+
+#[test]
+fn what_connects_types_lack_of_protobuf_is_counted() {
+    let text = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto';
+        message M { repeated uint64 n = 1; google.protobuf.Timestamp t = 2; }";
+    let record =
+        |json: &str| foreign("lossy", &Definition::new(Format::Protobuf, text), &json.parse().unwrap());
+    let whole = record(r#"{"n":["9223372036854775807"],"t":"2020-01-01T00:00:00.001Z"}"#);
+    for (lossy, part) in [
+        (record(r#"{"n":["9223372036854775808"]}"#), "negative one, in the field n"),
+        (record(r#"{"t":"2020-01-01T00:00:00.000001Z"}"#), "milliseconds, in the field t"),
+        ([&whole[..], &[3 << 3, 1]].concat().into(), "schema lacks"),
+    ] {
+        let (mut subject, health) = watched("Protobuf", &[]);
+        subject.decode(whole.clone()).unwrap();
+        subject.decode(lossy).unwrap();
+        assert_counted(&health, part, 1);
+    }
+}
+
+#[test]
+fn what_a_format_cannot_hold_is_refused() {
+    let twins = SchemaBuilder::structure().field("a-b", Type::Int32).field("a b", Type::Int32).build();
+    let twins = Data::from(Struct::from_values(twins, vec![1.into(), 2.into()]));
+    let row = |names: &[&str]| {
+        let schema =
+            names.iter().fold(SchemaBuilder::structure(), |builder, name| builder.field(*name, Type::Int32));
+        Data::from(Struct::from_values(schema.build(), vec![1.into(); names.len()]))
+    };
+    for name in ["Avro", "Protobuf"] {
+        let topic = format!("refused-{name}");
+        let mut subject = Subject::new(name, &topic, &[("scrub.invalid.names", "true")]);
+        assert!(subject.encode(&twins).unwrap_err().message().contains("a_b"));
+        subject.encode(&row(&["old"])).unwrap();
+        let mut latest =
+            Subject::new(name, &topic, &[("auto.register.schemas", "false"), ("use.latest.version", "true")]);
+        assert!(latest.encode(&row(&["old", "added"])).unwrap_err().message().contains("added"));
+    }
+    let keys = SchemaBuilder::map(Schema::optional(Type::String), Schema::of(Type::Int32)).build();
+    let map = Map::from_iter([(Value::Null, 1), ("null".into(), 2)]);
+    assert!(Subject::new("Json", "t", &[]).encode(&Data::new(keys, map)).is_err());
+
+    let mut avro = Subject::new("Avro", "refused-text", &[]);
+    let bytes = avro.encode(&"e".into()).unwrap().unwrap();
+    assert!(avro.decode([&bytes[..6], b"\xe9"].concat()).unwrap_err().message().contains("UTF-8"));
+    let mut avro = Subject::new("Avro", "refused-number", &[]);
+    let number = |text: &str| Data::schemaless(Value::Decimal(text.parse().unwrap()));
+    assert_eq!(avro.round_trip(&number("0.10000000000000001")).value, 0.1.into());
+    assert!(avro.encode(&number("0.10000000000000000001")).is_err());
+}
+
+#[test]
+fn a_header_gets_a_type_only_if_that_keeps_its_text() {
+    let mut converter = kafka::converter("storage.SimpleHeaderConverter");
+    let mut read = |bytes: Bytes| converter.decode_header("t", "h", Some(&bytes)).unwrap().value;
+    for text in ["00420", "12:30", "1.10", "+4930", "12e3", "0.1234567891", "2020-13-45", "null", "[01]"] {
+        assert_eq!(read(text.into()), text.into());
+    }
+    assert_eq!(read("420".into()), Value::Int16(420));
+    assert_eq!(read("1969-07-20".into()), Value::Date(-165));
+    assert_eq!(read(r#"["a b", "c"]"#.into()), Value::Array(vec!["a b".into(), "c".into()]));
+    assert_eq!(read(Bytes::from_static(b"\xff")), Bytes::from_static(b"\xff").into());
 }

@@ -174,3 +174,30 @@ fn small_records_cannot_take_much_memory_or_stack() {
     assert_eq!(header.unwrap().schema, Some(Schema::of(Type::String)));
     assert!("1e999999999".parse::<Decimal>().is_err());
 }
+
+#[test]
+fn a_number_keeps_its_value_in_plain_json_and_its_digits_in_a_json_schema() {
+    let mut subject = Subject::new("Json", "t", &[("schemas.enable", "false")]);
+    each_seed(500, |random| {
+        let mut digits = || (u128::from(random.next_u64()).pow(2) >> random.below(128)).to_string();
+        let forms = [digits(), format!("-{}.{}", digits(), digits()), format!("0.00{}", digits())];
+        let text = format!("{}{}", pick(&forms, random), pick(&["", "", "e3", "E-9", "e-400"], random));
+        let number: Decimal = text.parse().unwrap();
+        let data = subject.decode(text.clone()).unwrap();
+        let written = subject.encode(&data).unwrap().unwrap();
+        assert_eq!(str::from_utf8(&written).unwrap().parse::<Decimal>().unwrap().to_big(), number.to_big());
+        let schema = schemas::Schema::parse(schemas::Format::Json, &format!(r#"{{"const":{text}}}"#), &[]);
+        assert_eq!(schema.unwrap().canonical(), format!(r#"{{"const":{number}}}"#));
+    });
+}
+
+#[test]
+fn a_header_is_written_as_it_was_read() {
+    let mut converter = kafka::converter("storage.SimpleHeaderConverter");
+    let parts = ["0", "1", "42", ".", "-", ":", ",", "e", "[", "]", "\"", "null", "true", "1969-12-31"];
+    each_seed(2000, |random| {
+        let text = Bytes::from((0..random.below(6)).map(|_| *pick(&parts, random)).collect::<String>());
+        let data = converter.decode_header("t", "h", Some(&text)).unwrap();
+        assert_eq!(converter.encode_header("t", "h", &data), Ok(Some(text)));
+    });
+}
