@@ -1,14 +1,17 @@
-//! `Cast` changes the types of fields, or of the whole key or value. Numbers narrow as in Java's casts, without an error.
+//! `Cast` changes the types of fields, or of the whole key or value. Numbers narrow as in Java's casts, and the status
+//! counts the values that this changes.
 
-use connect_api::values::{self, iso_text};
+use connect_api::values;
 use connect_api::{
-    Config, ConfigDef, ConfigError, Data, Error, Key, Result, Schema, SchemaBuilder, Type, Value, java,
+    BigDecimal, Config, ConfigDef, ConfigError, Data, Error, Health, Key, Result, Schema, SchemaBuilder,
+    Type, Value, exact, java,
 };
 
 use crate::Made;
 use crate::shape::{self, Cache, Defaults, Part};
 
 const PURPOSE: &str = "cast types";
+const WHOLE: &str = "a whole key or value";
 const TARGETS: &str = "INT8, INT16, INT32, INT64, FLOAT32, FLOAT64, BOOLEAN, STRING";
 
 pub fn keys() -> ConfigDef {
@@ -62,28 +65,37 @@ fn parse_type(name: &str) -> Result<Type, ConfigError> {
 pub fn make(config: &Config, part: Part) -> Made {
     let (spec, defaults, mut cache) =
         (parse_spec(config.list("spec"))?, Defaults::new(config), Cache::default());
-    part.transform(move |data| match (&spec, data.schema.clone()) {
+    part.transform(move |data, health| match (&spec, data.schema.clone()) {
         _ if data.value.is_null() => Ok(()),
         (Spec::Whole(kind), None) => {
-            cast(None, std::mem::take(&mut data.value), *kind).map(|value| data.value = value)
+            cast_counted(None, std::mem::take(&mut data.value), *kind, WHOLE, health)
+                .map(|value| data.value = value)
         }
         (Spec::Whole(kind), Some(schema)) => {
             let updated = cache
                 .get(&schema, || retyped(&schema, SchemaBuilder::new(*kind).basics_of(&schema), *kind))?;
-            *data = Data::new(updated.clone(), cast(Some(&schema), std::mem::take(&mut data.value), *kind)?);
+            *data = Data::new(
+                updated.clone(),
+                cast_counted(Some(&schema), std::mem::take(&mut data.value), *kind, WHOLE, health)?,
+            );
             Ok(())
         }
         (Spec::Fields(fields), None) => shape::change_map(&mut data.value, PURPOSE, |map| {
-            fields
-                .iter()
-                .try_for_each(|(name, kind)| shape::change_entry(map, name, |value| cast(None, value, *kind)))
+            fields.iter().try_for_each(|(name, kind)| {
+                shape::change_entry(map, name, |value| cast_counted(None, value, *kind, name, health))
+            })
         }),
         (Spec::Fields(fields), Some(schema)) => {
             let updated = cache.get(&schema, || struct_schema(&schema, fields))?;
-            let (schema, mut values) = defaults.open(shape::take_struct(&mut data.value, PURPOSE)?);
+            let (schema, mut values) = defaults.open(shape::take_struct(&mut data.value, PURPOSE)?, health);
             for (field, kind) in fields.iter().filter_map(|(name, kind)| Some((schema.field(name)?, *kind))) {
-                values[field.index] =
-                    cast(Some(&field.schema), std::mem::take(&mut values[field.index]), kind)?;
+                values[field.index] = cast_counted(
+                    Some(&field.schema),
+                    std::mem::take(&mut values[field.index]),
+                    kind,
+                    &field.name,
+                    health,
+                )?;
             }
             *data = shape::close(updated, values)?.into();
             Ok(())
@@ -106,10 +118,53 @@ fn struct_schema(schema: &Schema, fields: &[(String, Type)]) -> Result<Schema> {
     retyped(schema, builder, Type::Struct)
 }
 
+fn cast_counted(
+    schema: Option<&Schema>,
+    value: Value,
+    target: Type,
+    name: &str,
+    health: &Health,
+) -> Result<Value> {
+    let result = cast(schema, value.clone(), target)?;
+    if !is_exact(&value, &result) {
+        shape::count_loss(
+            health,
+            &format!("Cast has changed {name}, which does not fit {target}. Choose another type."),
+        );
+    }
+    Ok(result)
+}
+
+/// Whether the result of a cast says the same as the original.
+fn is_exact(original: &Value, result: &Value) -> bool {
+    let double = |value| values::to_f64(value).ok();
+    match (original, result) {
+        (Value::Null | Value::Boolean(_), _) | (_, Value::String(_)) => true,
+        (Value::String(text), Value::Boolean(flag)) => {
+            *flag || ["false", "f", "no", "n", "0"].iter().any(|word| text.eq_ignore_ascii_case(word))
+        }
+        (_, Value::Boolean(flag)) => double(original) == Some(f64::from(*flag)),
+        (Value::Date(number) | Value::Time(number), _) => is_exact(&Value::Int32(*number), result),
+        (Value::Timestamp(number), _) => is_exact(&Value::Int64(*number), result),
+        (Value::Float32(_) | Value::Float64(_), _) => {
+            double(original) == double(result) || original.to_string() == result.to_string()
+        }
+        (Value::String(text), _) if matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") => true,
+        (_, Value::Float32(_)) => exact::is_f32(original.to_string().trim()),
+        (_, Value::Float64(_)) => exact::is_f64(original.to_string().trim()),
+        (Value::Decimal(decimal), _) => result.as_i64().map(BigDecimal::from) == Some(decimal.to_big()),
+        // A string that is out of an integer's range is an error.
+        (Value::String(_), _) => true,
+        _ => original.as_i64() == result.as_i64(),
+    }
+}
+
 fn cast(schema: Option<&Schema>, value: Value, target: Type) -> Result<Value> {
     let class = value.java_class();
     match schema.map(Schema::kind).or(value.kind()) {
         _ if value.is_null() => return Ok(value),
+        // A long number of JSON is a decimal without a schema.
+        None if matches!(value, Value::Decimal(_)) => {}
         None => {
             return Err(Error::data(format_args!(
                 "Cast transformation was passed a value of type class {class} which is not supported by Connect's data API"
@@ -124,7 +179,7 @@ fn cast(schema: Option<&Schema>, value: Value, target: Type) -> Result<Value> {
     }
     Ok(match (value, target) {
         (value, _) if value.kind() == Some(target) => value,
-        (value, Type::String) => value.as_millis().map_or_else(|| value.to_string(), iso_text).into(),
+        (value, Type::String) => values::to_text(&value).into(),
         (Value::String(text), _) => parse(&text, target).ok_or_else(|| {
             Error::data(format_args!("Value ({text}) was out of range for requested data type"))
         })?,

@@ -40,7 +40,7 @@ fn drop_keys() -> ConfigDef {
 fn make_drop(config: &Config, part: Part) -> Made {
     let behavior = config.string("schema.behavior").to_lowercase();
     let mut optional: Cache<Schema> = Cache::default();
-    part.transform(move |data| {
+    part.transform(move |data, _| {
         data.value = Value::Null;
         match (behavior.as_str(), &data.schema) {
             ("nullify", _) => data.schema = None,
@@ -82,7 +82,7 @@ fn make_topic(config: &Config, part: Option<Part>) -> Made {
         return Err(ConfigError::about("field", "The configuration field must name the header.").into());
     }
     let skips = config.boolean("skip.missing.or.null");
-    shape::transform(move |record| {
+    shape::transform(move |record, _| {
         let found = match part {
             None => {
                 record.headers.iter().rfind(|header| *header.key == name).map(|header| &header.data.value)
@@ -137,7 +137,7 @@ fn make_router(config: &Config) -> Made {
         "" => None,
         pattern => Some(DateFormat::of_java_time(pattern).map_err(Error::config)?),
     };
-    shape::transform(move |record| {
+    shape::transform(move |record, _| {
         let time =
             written.format(message_time(&record.value.value, config.list(MESSAGE_KEYS), read.as_ref())?);
         let topic = config.string("topic.format").replace("${topic}", &record.topic);

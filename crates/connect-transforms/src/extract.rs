@@ -1,6 +1,8 @@
 //! `ExtractField` replaces the key or the value by one of its fields. `ValueToKey` makes a key of fields of the value.
 
-use connect_api::{Config, ConfigDef, Data, Error, Key, Map, Result, Schema, SchemaBuilder, Type, Value};
+use connect_api::{
+    Config, ConfigDef, Data, Error, Health, Key, Map, Result, Schema, SchemaBuilder, Type, Value,
+};
 
 use crate::Made;
 use crate::shape::{self, Cache, Defaults, Part};
@@ -21,11 +23,11 @@ pub fn make(config: &Config, part: Part) -> Made {
     } else {
         vec![path.clone()]
     };
-    part.transform(move |data| {
+    part.transform(move |data, health| {
         for (index, step) in steps.iter().enumerate() {
             let purpose = if index == 0 { "field extraction" } else { "nested field access" };
             let defaults = if index + 1 == steps.len() { defaults } else { Defaults(true) };
-            if !descend(data, step, defaults, purpose)? {
+            if !descend(data, step, defaults, purpose, health)? {
                 return Err(Error::data(format_args!("Unknown field: {path}")));
             }
         }
@@ -34,10 +36,19 @@ pub fn make(config: &Config, part: Part) -> Made {
 }
 
 /// Replaces the data by its field. Returns false if the schema has no such field.
-fn descend(data: &mut Data, name: &str, defaults: Defaults, purpose: &str) -> Result<bool> {
+fn descend(data: &mut Data, name: &str, defaults: Defaults, purpose: &str, health: &Health) -> Result<bool> {
     let Some(schema) = &data.schema else {
         if !data.value.is_null() {
-            data.value = shape::as_map(&mut data.value, purpose)?.swap_remove(name).unwrap_or_default();
+            let found = shape::as_map(&mut data.value, purpose)?.swap_remove(name);
+            if found.is_none() {
+                shape::count_loss(
+                    health,
+                    &format!(
+                        "ExtractField has given null for data without the field {name}. Check its key field."
+                    ),
+                );
+            }
+            data.value = found.unwrap_or_default();
         }
         return Ok(true);
     };
@@ -47,7 +58,7 @@ fn descend(data: &mut Data, name: &str, defaults: Defaults, purpose: &str) -> Re
     let value = (!data.value.is_null()).then(|| shape::take_struct(&mut data.value, purpose)).transpose()?;
     let Some(field) = schema.field(name) else { return Ok(false) };
     let own = value.and_then(|value| value.into_values().into_iter().nth(field.index));
-    *data = Data::new(field.schema.clone(), own.map(|own| defaults.apply(&field.schema, own)));
+    *data = Data::new(field.schema.clone(), own.map(|own| defaults.apply(field, own, health)));
     Ok(true)
 }
 
@@ -90,10 +101,19 @@ pub fn make_to_key(config: &Config) -> Made {
     const PURPOSE: &str = "copying fields from value to key";
     let (names, defaults, mut cache) =
         (config.list("fields").to_vec(), Defaults::new(config), Cache::default());
-    shape::transform(move |record| {
+    shape::transform(move |record, health| {
         record.key = match (&record.value.schema, &mut record.value.value) {
             (None, value) => {
                 let map = shape::as_map(value, PURPOSE)?;
+                if !names.iter().any(|name| map.contains_key(name.as_str())) {
+                    shape::count_loss(
+                        health,
+                        &format!(
+                            "ValueToKey has given the same key to all values that lack {}. Check its key fields.",
+                            shape::list_text(&names)
+                        ),
+                    );
+                }
                 let mut key: Map =
                     names.iter().map(|name| (name.as_str(), map.get(name.as_str()).cloned())).collect();
                 shape::sort_as_hash_map(&mut key, names.len());
@@ -103,7 +123,7 @@ pub fn make_to_key(config: &Config) -> Made {
                 let schema = cache.get(value.schema(), || key_schema(value.schema(), &names))?;
                 let fields = names.iter().filter_map(|name| value.schema().field(name));
                 let values =
-                    fields.map(|field| defaults.apply(&field.schema, value.values()[field.index].clone()));
+                    fields.map(|field| defaults.apply(field, value.values()[field.index].clone(), health));
                 shape::close(schema, values.collect())?.into()
             }
             (Some(_), other) => return Err(shape::not_a_struct(other, PURPOSE)),

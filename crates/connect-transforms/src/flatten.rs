@@ -5,7 +5,7 @@ use std::cell::Cell;
 use connect_api::{Config, ConfigDef, Error, Key, Map, Result, Schema, SchemaBuilder, Struct, Type, Value};
 
 use crate::Made;
-use crate::shape::{self, Cache, Defaults, Part};
+use crate::shape::{self, Cache, Part};
 
 const PURPOSE: &str = "flattening";
 /// Each path repeats the names above it, so the paths of one record can be far larger than the record.
@@ -19,7 +19,7 @@ pub fn keys() -> ConfigDef {
 pub fn make(config: &Config, part: Part) -> Made {
     let (paths, mut cache) =
         (Paths { delimiter: config.string("delimiter").to_owned(), bytes: Cell::new(0) }, Cache::default());
-    part.transform(move |data| {
+    part.transform(move |data, _| {
         if data.value.is_null() {
             return Ok(());
         }
@@ -77,7 +77,9 @@ impl Paths {
                         "Flatten transformation does not support class {class} for record without schemas (for field {path})."
                     )));
                 }
-                value if value.is_null() || value.kind().is_some() => flat.put(path, value),
+                value if value.is_null() || value.kind().is_some() || matches!(value, Value::Decimal(_)) => {
+                    shape::put_renamed(flat, path.into(), value, "Give Flatten another delimiter.")?
+                }
                 _ => {
                     return Err(Error::data(format_args!(
                         "Flatten transformation was passed a value of type class {class} which is not supported by Connect's data API"
@@ -126,7 +128,12 @@ fn add_values(schema: &Schema, value: Value, flat: &mut Vec<Value>) {
     let mut values =
         if let Value::Struct(value) = value { value.into_values() } else { Vec::new() }.into_iter();
     for field in schema.fields() {
-        let defaults = Defaults(field.schema.kind() != Type::Struct);
-        add_values(&field.schema, values.next().map(|own| defaults.apply(&field.schema, own)).into(), flat);
+        let value = match values.next() {
+            Some(own) if field.schema.kind() != Type::Struct && !field.schema.is_optional() => {
+                shape::or_default(&field.schema, own)
+            }
+            other => other.into(),
+        };
+        add_values(&field.schema, value, flat);
     }
 }

@@ -1,7 +1,8 @@
 //! The transforms of headers: `DropHeaders`, `InsertHeader` and `HeaderFrom`. A new header never replaces one.
 
 use connect_api::{
-    Config, ConfigDef, ConfigError, Data, Error, Header, Key, Record, Result, Schema, Str, Value, values,
+    Config, ConfigDef, ConfigError, Data, Error, Header, Health, Key, Record, Result, Schema, Str, Value,
+    values,
 };
 
 use crate::Made;
@@ -14,7 +15,7 @@ pub fn drop_keys() -> ConfigDef {
 
 pub fn make_drop(config: &Config) -> Made {
     let names = config.list("headers").to_vec();
-    shape::transform(move |record| {
+    shape::transform(move |record, _| {
         record.headers.retain(|header| !names.iter().any(|name| name == &*header.key));
         Ok(())
     })
@@ -29,8 +30,8 @@ pub fn insert_keys() -> ConfigDef {
 }
 
 pub fn make_insert(config: &Config) -> Made {
-    let header = Header::new(config.string("header"), values::parse(config.string("value.literal")));
-    shape::transform(move |record| {
+    let header = Header::new(config.string("header"), values::parse_lossless(config.string("value.literal")));
+    shape::transform(move |record, _| {
         record.headers.push(header.clone());
         Ok(())
     })
@@ -71,7 +72,7 @@ pub fn make_from(config: &Config, part: Part) -> Made {
         defaults: Defaults::new(config),
         remainders: Cache::default(),
     };
-    shape::transform(move |record| from.apply(record))
+    shape::transform(move |record, health| from.apply(record, health))
 }
 
 struct HeaderFrom {
@@ -84,7 +85,7 @@ struct HeaderFrom {
 }
 
 impl HeaderFrom {
-    fn apply(&mut self, record: &mut Record) -> Result<()> {
+    fn apply(&mut self, record: &mut Record, health: &Health) -> Result<()> {
         let purpose = if self.moves { "header move" } else { "header copy" };
         let mut data = std::mem::take(self.part.of(record));
         if data.schema.is_none() {
@@ -107,21 +108,23 @@ impl HeaderFrom {
                     .schema()
                     .field(name)
                     .ok_or_else(|| Error::data(format_args!("Field does not exist: {name}")))?;
-                let own = self.defaults.apply(&field.schema, value.values()[field.index].clone());
+                let own = self.defaults.apply(field, value.values()[field.index].clone(), health);
                 record.headers.push(typed_header(header.clone(), &field.schema, own)?);
             }
-            data = if self.moves { self.remainder(value)? } else { value.into() };
+            data = if self.moves { self.remainder(value, health)? } else { value.into() };
         }
         *self.part.of(record) = data;
         Ok(())
     }
 
-    fn remainder(&mut self, value: connect_api::Struct) -> Result<Data> {
-        let (schema, values) = self.defaults.open(value);
+    fn remainder(&mut self, value: connect_api::Struct, health: &Health) -> Result<Data> {
+        let schema = value.schema().clone();
         let stays = |name: &&str| !self.pairs.iter().any(|(field, _)| field == name);
-        self.remainders
-            .get(&schema, || Selection::new(&schema, |name| Some(name).filter(stays)))?
-            .apply(values)
+        self.remainders.get(&schema, || Selection::new(&schema, |name| Some(name).filter(stays)))?.apply(
+            value,
+            self.defaults,
+            health,
+        )
     }
 }
 

@@ -1,8 +1,8 @@
 //! `InsertField` adds the record's topic, partition, offset or timestamp, or a fixed text, as fields.
 
 use connect_api::{
-    Config, ConfigDef, ConfigError, Error, Key, Origin, Outcome, Record, Result, Schema, SchemaBuilder, Str,
-    Transform, Type, Value,
+    Config, ConfigDef, ConfigError, Error, Health, Key, Map, Origin, Outcome, Record, Result, Schema,
+    SchemaBuilder, Str, Transform, Type, Value,
 };
 
 use crate::Made;
@@ -48,6 +48,7 @@ pub struct InsertField {
     insertions: Vec<Insertion>,
     defaults: Defaults,
     schemas: Cache<Schema>,
+    health: Health,
 }
 
 pub fn make(config: &Config, part: Part) -> Made {
@@ -75,7 +76,13 @@ pub fn make(config: &Config, part: Part) -> Made {
         )
         .into());
     }
-    Ok(Box::new(InsertField { part, insertions, defaults: Defaults::new(config), schemas: Cache::default() }))
+    Ok(Box::new(InsertField {
+        part,
+        insertions,
+        defaults: Defaults::new(config),
+        schemas: Cache::default(),
+        health: Health::default(),
+    }))
 }
 
 impl Insertion {
@@ -88,6 +95,20 @@ impl Insertion {
         };
         let name = spec.strip_suffix(['!', '?']).unwrap_or(spec).into();
         Insertion { name, schema: schema.optional_if(!spec.ends_with('!')).build(), content }
+    }
+
+    /// Replacing a field is no error, because that is the only way to set one without a schema.
+    fn put(&self, map: &mut Map, value: Value, health: &Health) {
+        let name = &self.name;
+        let (index, old) = map.insert_full(name.clone().into(), value);
+        if old.is_some_and(|old| !old.is_null() && old != map[index]) {
+            shape::count_loss(
+                health,
+                &format!(
+                    "InsertField has overwritten the field {name}. Rename or exclude it with ReplaceField first."
+                ),
+            );
+        }
     }
 
     /// Null if the record has no such value.
@@ -110,25 +131,37 @@ impl InsertField {
     /// Adds a text to the value. The field is optional, unless a `!` follows its name.
     pub fn of_text(name: &str, text: &str, defaults: Defaults) -> InsertField {
         let insertions = vec![Insertion::new(name, Content::Text(text.into()))];
-        InsertField { part: Part::Value, insertions, defaults, schemas: Cache::default() }
+        InsertField {
+            part: Part::Value,
+            insertions,
+            defaults,
+            schemas: Cache::default(),
+            health: Health::default(),
+        }
     }
 }
 
 impl Transform for InsertField {
+    fn set_health(&mut self, health: Health) {
+        self.health = health;
+    }
+
     fn apply(&mut self, record: &mut Record, origin: Option<&Origin>) -> Result<Outcome> {
         let mut data = std::mem::take(self.part.of(record));
         match data.schema {
             _ if data.value.is_null() => {}
             None => shape::change_map(&mut data.value, PURPOSE, |map| {
                 for insertion in &self.insertions {
-                    let value =
-                        Some(insertion.value(record, origin, false)?).filter(|value| !value.is_null());
-                    map.extend(value.map(|value| (insertion.name.clone().into(), value)));
+                    let value = insertion.value(record, origin, false)?;
+                    if !value.is_null() {
+                        insertion.put(map, value, &self.health);
+                    }
                 }
                 Ok(())
             })?,
             Some(_) => {
-                let (schema, values) = self.defaults.open(shape::take_struct(&mut data.value, PURPOSE)?);
+                let (schema, values) =
+                    self.defaults.open(shape::take_struct(&mut data.value, PURPOSE)?, &self.health);
                 let add = |builder: SchemaBuilder, one: &Insertion| {
                     builder.try_field(one.name.clone(), one.schema.clone())
                 };

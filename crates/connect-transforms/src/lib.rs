@@ -1,5 +1,6 @@
 //! Kafka's single message transforms and predicates, and common transforms of other makers, under their Java class names.
-//! Each gives the records that the Java class gives. `docs/connect/transforms.md` is the manual.
+//! Each gives the records that the Java class gives, unless that loses a value by accident.
+//! `docs/connect/transforms.md` is the manual.
 
 mod cast;
 mod confluent;

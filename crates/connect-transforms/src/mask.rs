@@ -23,13 +23,13 @@ pub fn make(config: &Config, part: Part) -> Made {
         Some(replacement) => replaced(&value, replacement),
         None => zero(&value),
     };
-    part.transform(move |data| {
+    part.transform(move |data, health| {
         if data.schema.is_none() {
             let mask_all =
                 |map: &mut Map| names.iter().try_for_each(|name| shape::change_entry(map, name, &mask));
             return shape::change_map(&mut data.value, PURPOSE, mask_all);
         }
-        let (schema, mut values) = defaults.open(shape::take_struct(&mut data.value, PURPOSE)?);
+        let (schema, mut values) = defaults.open(shape::take_struct(&mut data.value, PURPOSE)?, health);
         for field in names.iter().filter_map(|name| schema.field(name)) {
             values[field.index] = mask(std::mem::take(&mut values[field.index]))?;
         }

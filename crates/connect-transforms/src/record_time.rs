@@ -27,7 +27,7 @@ fn now_keys() -> ConfigDef {
 fn make_now(config: &Config, part: Part) -> Made {
     let names = config.list("fields").to_vec();
     let mut schemas = Cache::default();
-    part.transform(move |data| {
+    part.transform(move |data, _| {
         let now = Value::Timestamp(jiff::Timestamp::now().as_millisecond());
         if data.value.is_null() {
             return Ok(());
@@ -81,7 +81,7 @@ fn extract_keys() -> ConfigDef {
 
 fn make_extract(config: &Config) -> Made {
     let name = config.string("field.name").to_owned();
-    shape::transform(move |record| {
+    shape::transform(move |record, _| {
         if record.value.value.is_null() {
             return Ok(());
         }

@@ -14,7 +14,7 @@ pub fn hoist_keys() -> ConfigDef {
 
 pub fn make_hoist(config: &Config, part: Part) -> Made {
     let (name, mut cache) = (Str::from(config.string("field")), Cache::default());
-    part.transform(move |data| {
+    part.transform(move |data, _| {
         let value = std::mem::take(&mut data.value);
         *data = match &data.schema {
             None => Data::schemaless(Map::from_iter([(name.clone(), value)])),
@@ -78,23 +78,25 @@ pub fn make_replace(config: &Config, part: Part) -> Made {
     let (exclude, include) = (config.list("exclude").to_vec(), config.list("include").to_vec());
     let names = Names { exclude, include, renames: parse_renames(config.list("renames"))? };
     let (defaults, mut cache) = (Defaults::new(config), Cache::default());
-    part.transform(move |data| {
+    part.transform(move |data, health| {
         match data.schema {
             _ if data.value.is_null() => {}
             None => {
                 let map = shape::as_map(&mut data.value, PURPOSE)?;
                 let capacity = map.len();
-                *map = std::mem::take(map)
-                    .into_iter()
-                    .filter_map(|(key, value)| Some((names.new_key(key)?, value)))
-                    .collect();
+                for (key, value) in std::mem::take(map) {
+                    if let Some(name) = names.new_key(key) {
+                        shape::put_renamed(map, name, value, "Exclude or rename one in ReplaceField.")?;
+                    }
+                }
                 shape::sort_as_hash_map(map, capacity);
             }
             Some(_) => {
-                let (schema, values) = defaults.open(shape::take_struct(&mut data.value, PURPOSE)?);
+                let row = shape::take_struct(&mut data.value, PURPOSE)?;
+                let schema = row.schema().clone();
                 *data = cache
                     .get(&schema, || Selection::new(&schema, |name| names.new_name(name)))?
-                    .apply(values)?;
+                    .apply(row, defaults, health)?;
             }
         }
         Ok(())
@@ -115,7 +117,7 @@ pub fn make_metadata(config: &Config, part: Part) -> Made {
         return Err(Error::config("Neither schema name nor version configured"));
     }
     let (defaults, mut cache) = (Defaults::new(config), Cache::default());
-    part.transform(move |data| {
+    part.transform(move |data, health| {
         let schema = match &data.schema {
             None if data.value.is_null() => return Ok(()),
             None => return Err(Error::data("Schema required for [updating schema metadata]")),
@@ -127,7 +129,7 @@ pub fn make_metadata(config: &Config, part: Part) -> Made {
             Ok(version.iter().fold(named, |builder, version| builder.version(*version as i32)).build())
         })?;
         data.value = match std::mem::take(&mut data.value) {
-            Value::Struct(value) => shape::close(updated, defaults.open(value).1)?.into(),
+            Value::Struct(value) => shape::close(updated, defaults.open(value, health).1)?.into(),
             other => other,
         };
         data.schema = Some(updated.clone());

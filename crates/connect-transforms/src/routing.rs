@@ -64,7 +64,7 @@ impl Router {
 
 pub fn make_regex(config: &Config) -> Made {
     let mut router = Router::new(config.string("regex"), config.string("replacement"))?;
-    shape::transform(move |record| router.route(&record.topic).map(|topic| record.topic = topic))
+    shape::transform(move |record, _| router.route(&record.topic).map(|topic| record.topic = topic))
 }
 
 /// Makes it a rule that the key is a date pattern.
@@ -86,7 +86,7 @@ pub fn timestamp_keys() -> ConfigDef {
 pub fn make_timestamp(config: &Config) -> Made {
     let template = config.string("topic.format").to_owned();
     let format = DateFormat::new(config.string("timestamp.format")).map_err(Error::config)?;
-    shape::transform(move |record| {
+    shape::transform(move |record, _| {
         let missing =
             || Error::data(format_args!("Timestamp missing on record of the topic {}", record.topic));
         let time = format.format(record.timestamp.ok_or_else(missing)?);

@@ -2,8 +2,8 @@
 
 use connect_api::java::string_hash;
 use connect_api::{
-    Config, ConfigError, Data, Error, Key, Map, Origin, Outcome, Record, Result, Schema, SchemaBuilder,
-    Struct, Transform, Type, Value,
+    Config, ConfigError, Data, Error, Field, Health, Key, Map, Origin, Outcome, Record, Result, Schema,
+    SchemaBuilder, Struct, Transform, Type, Value,
 };
 
 use crate::Made;
@@ -28,20 +28,24 @@ impl Part {
     }
 
     /// A transform that changes only this part.
-    pub fn transform(self, mut change: impl FnMut(&mut Data) -> Result<()> + 'static) -> Made {
-        transform(move |record| change(self.of(record)))
+    pub fn transform(self, mut change: impl FnMut(&mut Data, &Health) -> Result<()> + 'static) -> Made {
+        transform(move |record, health| change(self.of(record), health))
     }
 }
 
 /// A transform that keeps every record.
-pub fn transform(change: impl FnMut(&mut Record) -> Result<()> + 'static) -> Made {
-    struct Changing<F>(F);
-    impl<F: FnMut(&mut Record) -> Result<()>> Transform for Changing<F> {
+pub fn transform(change: impl FnMut(&mut Record, &Health) -> Result<()> + 'static) -> Made {
+    struct Changing<F>(F, Health);
+    impl<F: FnMut(&mut Record, &Health) -> Result<()>> Transform for Changing<F> {
         fn apply(&mut self, record: &mut Record, _: Option<&Origin>) -> Result<Outcome> {
-            self.0(record).map(|()| Outcome::Keep)
+            self.0(record, &self.1).map(|()| Outcome::Keep)
+        }
+
+        fn set_health(&mut self, health: Health) {
+            self.1 = health;
         }
     }
-    Ok(Box::new(Changing(change)))
+    Ok(Box::new(Changing(change, Health::default())))
 }
 
 /// What a transform has derived from the schemas that it has seen lately.
@@ -77,25 +81,62 @@ impl Defaults {
         Defaults(config.boolean(USES_DEFAULTS))
     }
 
-    pub fn apply(self, schema: &Schema, value: Value) -> Value {
-        match schema.default_value().filter(|_| self.0 && value.is_null()) {
-            // A default is older than its schema, so it cannot have that schema itself.
-            Some(Value::Struct(default)) => {
-                Struct::from_values(schema.clone(), default.values().to_vec()).into()
-            }
-            Some(default) => default.clone(),
-            None => value,
+    pub fn apply(self, field: &Field, value: Value, health: &Health) -> Value {
+        if !self.0 || !value.is_null() {
+            return value;
         }
+        if field.schema.is_optional() && field.schema.default_value().is_some() {
+            count_loss(
+                health,
+                &format!(
+                    "A transform has replaced a null in the field {} with its default. Set its key {USES_DEFAULTS}=false.",
+                    field.name
+                ),
+            );
+        }
+        or_default(&field.schema, value)
     }
 
     /// The schema and the values of a struct.
-    pub fn open(self, value: Struct) -> (Schema, Vec<Value>) {
-        let (schema, mut values) = (value.schema().clone(), value.into_values());
+    pub fn open(self, value: Struct, health: &Health) -> (Schema, Vec<Value>) {
+        let schema = value.schema().clone();
+        let mut values = value.into_values();
         for (field, value) in schema.fields().iter().zip(&mut values).filter(|(_, value)| value.is_null()) {
-            *value = self.apply(&field.schema, Value::Null);
+            *value = self.apply(field, Value::Null, health);
         }
         (schema, values)
     }
+}
+
+pub fn or_default(schema: &Schema, value: Value) -> Value {
+    match (value, schema.default_value()) {
+        // A default is older than its schema, so it cannot have that schema itself.
+        (Value::Null, Some(Value::Struct(default))) => {
+            Struct::from_values(schema.clone(), default.values().to_vec()).into()
+        }
+        (Value::Null, Some(default)) => default.clone(),
+        (value, _) => value,
+    }
+}
+
+/// Counts one changed value or dropped record. Each description has its own total.
+#[cold]
+pub fn count_loss(health: &Health, description: &str) {
+    health.count_loss(description, 1, description);
+}
+
+/// Adds an entry under a derived name. Two fields may get one name only if no value is lost by it.
+pub fn put_renamed(map: &mut Map, name: Value, value: Value, remedy: &str) -> Result<()> {
+    let entry = map.entry(name);
+    let index = entry.index();
+    let place = entry.or_default();
+    if place.is_null() {
+        *place = value;
+    } else if !value.is_null() && *place != value {
+        let name = &map.keys()[index];
+        return Err(Error::data(format_args!("Two fields would get the name {name}. {remedy}")));
+    }
+    Ok(())
 }
 
 /// A struct with these first values. It checks their types, but does not look inside them again.
@@ -175,12 +216,12 @@ impl Selection {
         Ok(Selection { schema: builder.build(), indexes })
     }
 
-    pub fn apply(&self, mut values: Vec<Value>) -> Result<Data> {
-        Ok(close(
-            &self.schema,
-            self.indexes.iter().map(|index| std::mem::take(&mut values[*index])).collect(),
-        )?
-        .into())
+    pub fn apply(&self, row: Struct, defaults: Defaults, health: &Health) -> Result<Data> {
+        let mut values = row.into_values();
+        let fields = self.schema.fields().iter().zip(&self.indexes);
+        let selected =
+            fields.map(|(field, index)| defaults.apply(field, std::mem::take(&mut values[*index]), health));
+        Ok(close(&self.schema, selected.collect())?.into())
     }
 }
 

@@ -3,7 +3,7 @@
 
 use connect_api::java::DAY_MS;
 use connect_api::{
-    Config, ConfigDef, Data, Error, Key, Logical, Result, Schema, SchemaBuilder, Struct, Type, Value,
+    Config, ConfigDef, Data, Error, Health, Key, Logical, Result, Schema, SchemaBuilder, Struct, Type, Value,
 };
 
 use crate::Made;
@@ -39,19 +39,19 @@ struct Conversion {
 
 pub fn make(config: &Config, part: Part) -> Made {
     let (conversion, mut cache) = (Conversion::new(config)?, Cache::default());
-    part.transform(move |data| {
+    part.transform(move |data, health| {
         let (schema, mut value) = (data.schema.take(), std::mem::take(&mut data.value));
         *data = match (schema, conversion.field.as_str()) {
-            (None, "") => Data::schemaless(conversion.convert(None, value)?),
+            (None, "") => Data::schemaless(conversion.convert(None, value, health)?),
             (None, _) if value.is_null() => Data::NULL,
             (None, field) => {
                 shape::change_map(&mut value, PURPOSE, |map| {
-                    shape::change_entry(map, field, |own| conversion.convert(None, own))
+                    shape::change_entry(map, field, |own| conversion.convert(None, own, health))
                 })?;
                 Data::schemaless(value)
             }
             (Some(schema), "") => {
-                Data::new(conversion.target(&schema), conversion.convert(Some(&schema), value)?)
+                Data::new(conversion.target(&schema), conversion.convert(Some(&schema), value, health)?)
             }
             (Some(schema), _) => {
                 let value =
@@ -59,7 +59,7 @@ pub fn make(config: &Config, part: Part) -> Made {
                 let updated = cache.get(&schema, || conversion.struct_schema(&schema))?;
                 Data::new(
                     updated.clone(),
-                    value.map(|value| conversion.convert_struct(value, updated)).transpose()?,
+                    value.map(|value| conversion.convert_struct(value, updated, health)).transpose()?,
                 )
             }
         };
@@ -109,21 +109,21 @@ impl Conversion {
         }
         let default = schema.default_value().and_then(Value::as_struct);
         let default = default
-            .map(|default| self.convert_struct(default.clone(), &builder.clone().build()))
+            .map(|default| self.convert_struct(default.clone(), &builder.clone().build(), &Health::default()))
             .transpose()?;
         Ok(builder.default_value(default).build())
     }
 
-    fn convert_struct(&self, value: Struct, updated: &Schema) -> Result<Struct> {
-        let (schema, mut values) = self.defaults.open(value);
+    fn convert_struct(&self, value: Struct, updated: &Schema, health: &Health) -> Result<Struct> {
+        let (schema, mut values) = self.defaults.open(value, health);
         if let Some(field) = schema.field(&self.field) {
             values[field.index] =
-                self.convert(Some(&field.schema), std::mem::take(&mut values[field.index]))?;
+                self.convert(Some(&field.schema), std::mem::take(&mut values[field.index]), health)?;
         }
         shape::close(updated, values)
     }
 
-    fn convert(&self, schema: Option<&Schema>, value: Value) -> Result<Value> {
+    fn convert(&self, schema: Option<&Schema>, value: Value, health: &Health) -> Result<Value> {
         let is_time = |schema: &&Schema| match schema.logical() {
             Some(logical) => logical != Logical::Decimal,
             None => matches!(schema.kind(), Type::String | Type::Int64),
@@ -136,24 +136,63 @@ impl Conversion {
         if value.is_null() {
             return Ok(value);
         }
-        let converted = self.write(self.read(&value)?)?;
+        let own_unit = match schema.and_then(Schema::name) {
+            Some("io.debezium.time.Timestamp") => (1, 1),
+            Some("io.debezium.time.MicroTimestamp" | "io.debezium.time.MicroTime") => (1000, 1),
+            Some("io.debezium.time.NanoTimestamp" | "io.debezium.time.NanoTime") => (1_000_000, 1),
+            _ => self.units_per_ms,
+        };
+        if own_unit != self.units_per_ms {
+            self.count_loss("in another unit than its schema names. Correct unix.precision.", health);
+        }
+        let converted = self.write(self.read(&value, health)?)?;
         // Only a schema tells Java's dates apart.
         Ok(converted.as_millis().filter(|_| schema.is_none()).map_or(converted, Value::Timestamp))
     }
 
-    fn read(&self, value: &Value) -> Result<i64> {
+    fn count_loss(&self, how: &str, health: &Health) {
+        let name = if self.field.is_empty() { "a time" } else { &self.field };
+        shape::count_loss(health, &format!("TimestampConverter has read {name} {how}"));
+    }
+
+    /// Whether the results have a fraction of a second. Otherwise it is the transform's purpose to drop it.
+    fn keeps_fractions(&self) -> bool {
+        let target = &self.targets[0];
+        if target.kind() == Type::String {
+            self.pattern.contains('S')
+        } else {
+            target.logical() != Some(Logical::Date)
+        }
+    }
+
+    fn read(&self, value: &Value, health: &Health) -> Result<i64> {
         let ((units, ms), class) = (self.units_per_ms, value.java_class());
         match value {
-            Value::Int64(time) => Ok(time.saturating_mul(ms) / units),
+            Value::Int64(time) => {
+                if time % units != 0 && self.keeps_fractions() {
+                    self.count_loss(
+                        "only to the millisecond. Leave it an integer to keep all digits.",
+                        health,
+                    );
+                }
+                Ok(time.checked_mul(ms).ok_or_else(overflow)? / units)
+            }
             Value::String(_) if self.pattern.is_empty() => {
                 Err(Error::data("TimestampConverter needs `format` to read a string"))
             }
-            Value::String(text) => self.format.parse(text).ok_or_else(|| {
-                Error::data(format_args!(
-                    "Could not parse timestamp: value ({text}) does not match pattern ({})",
-                    self.pattern
-                ))
-            }),
+            Value::String(text) => {
+                let (time_ms, is_exact) = self.format.parse_checked(text).ok_or_else(|| {
+                    Error::data(format_args!(
+                        "Could not parse timestamp: value ({text}) does not match pattern ({})",
+                        self.pattern
+                    ))
+                })?;
+                if !is_exact {
+                    self.count_loss("inexactly: a part is out of range, digits follow the pattern, or the fraction does not have \
+                         three digits. Check format.", health);
+                }
+                Ok(time_ms)
+            }
             other => other.as_millis().ok_or_else(|| {
                 Error::data(format_args!(
                     "TimestampConverter does not support class {class} objects as timestamps"
@@ -174,7 +213,11 @@ impl Conversion {
             Some(Logical::Time) => Value::Time(time_ms.rem_euclid(DAY_MS) as i32),
             Some(_) => Value::Timestamp(time_ms),
             None if target.kind() == Type::String => self.format.format(time_ms).into(),
-            None => (time_ms.saturating_mul(units) / ms).into(),
+            None => (time_ms.checked_mul(units).ok_or_else(overflow)? / ms).into(),
         })
     }
+}
+
+fn overflow() -> Error {
+    Error::data("The time does not fit 64 bits. Check unix.precision.")
 }

@@ -202,7 +202,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
         "connect-converters",
         &["connect-api", "client", "schemas", "barnabas-schema-client", "barnabas-serdes"],
     ),
-    ("connect-transforms", &["connect-api", "calendar"]),
+    ("connect-transforms", &["connect-api", "connect-converters", "calendar"]),
     ("connect-worker", &["connect-api", "client", "text", "patterns", "settings", "backoff"]),
     ("connect-cluster", &["connect-worker", "client", "settings", "backoff"]),
     ("connect-local", &["connect-api", "platform", "text", "patterns", "tls", "schemas", "backoff"]),

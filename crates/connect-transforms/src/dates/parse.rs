@@ -38,23 +38,38 @@ const ZONES: [(&str, i64); 24] = [
 impl DateFormat {
     /// Milliseconds since 1970, or `None` if the text does not match.
     pub fn parse(&self, text: &str) -> Option<i64> {
+        self.parse_checked(text).map(|(time_ms, _)| time_ms)
+    }
+
+    /// Also tells whether the time is exactly what the text says: no field has carried over, and no digit is ignored.
+    pub fn parse_checked(&self, text: &str) -> Option<(i64, bool)> {
+        let mut is_exact = true;
         let (mut input, mut fields) = (Input(text), Fields::default());
         let century_start = date_at(self.century_start_ms).0;
         // The year in which the century starts is also the one in which it ends.
         let mut ambiguous_year = None;
         for (index, piece) in self.pieces.iter().enumerate() {
+            let abuts = matches!(self.pieces.get(index + 1), Some(Piece::Field(l, c)) if is_numeric(*l, *c));
+            let is_fraction = !abuts
+                && matches!(self.pieces[..index], [.., Piece::Field('s', _), Piece::Literal('.' | ',')]);
             match *piece {
                 Piece::Literal(literal) => input.0 = input.0.strip_prefix(literal)?,
                 Piece::Field('S', count) if self.is_strict => {
                     fields.set(Field::Millisecond, input.fraction(count)?)
                 }
+                // Java reads `.123456` as 123 seconds and 456 milliseconds.
+                Piece::Field('S', _)
+                    if is_fraction && input.next_digits().trim_start_matches('0').len() > 3 =>
+                {
+                    let digits = input.next_digits();
+                    is_exact &= !has_nonzero_digit(&digits[3..]);
+                    fields.set(Field::Millisecond, input.fraction(digits.len())?);
+                }
                 Piece::Field(letter, count) if is_numeric(letter, count) => {
-                    let abuts =
-                        matches!(self.pieces.get(index + 1), Some(Piece::Field(l, c)) if is_numeric(*l, *c));
+                    // Java reads `.5` as 5 milliseconds, and also writes them so.
+                    let is_ambiguous = letter == 'S' && is_fraction && input.next_digits().len() != 3;
                     let (number, has_two_digits) = input.number(abuts.then_some(count))?;
-                    if self.is_strict && !range_of(letter).contains(&number) {
-                        return None;
-                    }
+                    is_exact &= range_of(letter).contains(&number) && (number == 0 || !is_ambiguous);
                     let (field, mut value) = numeric_field(letter, number);
                     if matches!(letter, 'y' | 'Y') && count <= 2 && has_two_digits {
                         value = century_start + (value - century_start).rem_euclid(100);
@@ -71,11 +86,16 @@ impl DateFormat {
         if let Some(year) = ambiguous_year.filter(|_| fields.time_ms() < self.century_start_ms) {
             fields.add(year, 100);
         }
-        if self.is_strict && !(input.0.is_empty() && fields.has_real_day()) {
+        is_exact &= fields.has_real_day() && !has_nonzero_digit(input.0);
+        if self.is_strict && !(is_exact && input.0.is_empty()) {
             return None;
         }
-        (input.0.len() < text.len()).then(|| fields.time_ms())
+        (input.0.len() < text.len()).then(|| (fields.time_ms(), is_exact))
     }
+}
+
+fn has_nonzero_digit(text: &str) -> bool {
+    text.contains(|digit| matches!(digit, '1'..='9'))
 }
 
 fn range_of(letter: char) -> RangeInclusive<i64> {
@@ -89,6 +109,7 @@ fn range_of(letter: char) -> RangeInclusive<i64> {
         'k' => 1..=24,
         'K' => 0..=11,
         'm' | 's' => 0..=59,
+        'S' => 0..=999,
         _ => 0..=9999,
     }
 }
@@ -118,7 +139,11 @@ fn numeric_field(letter: char, number: i64) -> (Field, i64) {
 /// The text that has not been read.
 struct Input<'a>(&'a str);
 
-impl Input<'_> {
+impl<'a> Input<'a> {
+    fn next_digits(&self) -> &'a str {
+        &self.0[..self.0.bytes().take_while(u8::is_ascii_digit).count()]
+    }
+
     fn take(&mut self, word: &str) -> bool {
         let is_next = self.0.get(..word.len()).is_some_and(|start| start.eq_ignore_ascii_case(word));
         if is_next {

@@ -1,9 +1,9 @@
 //! `UnwrapFromEnvelope`, the predecessor of `ExtractNewRecordState` in Debezium 0.9. It is no mere alias: by default it
 //! drops deletes, and a row keeps its optional schema.
 
-use connect_api::{Config, ConfigDef, Data, Header, Key, Origin, Outcome, Record, Result, Transform};
+use connect_api::{Config, ConfigDef, Data, Header, Health, Key, Origin, Outcome, Record, Result, Transform};
 
-use super::{is_event, take_row};
+use super::{count_dropped, is_event, take_row};
 use crate::Made;
 use crate::insert::InsertField;
 use crate::shape::{self, Defaults};
@@ -31,6 +31,7 @@ struct Unwrap {
     drops_deletes: bool,
     drops_tombstones: bool,
     adds_header: bool,
+    health: Health,
     /// They add `__deleted` to a row that exists and to one that is deleted.
     marks: Option<[InsertField; 2]>,
 }
@@ -46,11 +47,16 @@ pub fn make(config: &Config) -> Made {
         drops_deletes: mode == "drop",
         drops_tombstones: config.boolean("drop.tombstones"),
         adds_header: config.boolean("operation.header"),
+        health: Health::default(),
         marks: (mode == "rewrite").then(|| ["false", "true"].map(mark)),
     }))
 }
 
 impl Transform for Unwrap {
+    fn set_health(&mut self, health: Health) {
+        self.health = health;
+    }
+
     fn apply(&mut self, record: &mut Record, _: Option<&Origin>) -> Result<Outcome> {
         if record.value.value.is_null() {
             if self.adds_header {
@@ -66,6 +72,7 @@ impl Transform for Unwrap {
         let is_delete = event.get("after")?.is_null();
         // An event without any row is a truncate.
         if is_delete && (self.drops_deletes || event.get("before")?.is_null()) {
+            count_dropped(&event, &record.topic, !self.drops_tombstones, &self.health);
             return Ok(Outcome::Drop);
         }
         if self.adds_header {

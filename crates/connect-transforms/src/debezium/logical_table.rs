@@ -5,8 +5,8 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use connect_api::{
-    Config, ConfigDef, ConfigError, Data, Error, Key, Record, Regex, Result, Schema, SchemaBuilder, Str,
-    Struct, Type, Value,
+    Config, ConfigDef, ConfigError, Data, Error, Health, Key, Names, Record, Regex, Result, Schema,
+    SchemaBuilder, Str, Struct, Type, Value,
 };
 
 use super::is_event;
@@ -46,6 +46,8 @@ struct Rules {
     key_field: Option<Str>,
     key_values: Option<Router>,
     has_avro_names: bool,
+    /// The original topic of each pair of a new topic and a value of the key's field.
+    identifiers: Names,
 }
 
 /// Where the records of one original topic go.
@@ -72,14 +74,15 @@ pub fn make(config: &Config) -> Made {
             regex => Some(Router::new(regex, required("key.field.replacement")?)?),
         },
         has_avro_names: config.string("schema.name.adjustment.mode").eq_ignore_ascii_case("avro"),
+        identifiers: Names::default(),
     };
     let mut routes: HashMap<Arc<str>, Option<Route>> = HashMap::new();
-    shape::transform(move |record| {
+    shape::transform(move |record, health| {
         if !routes.contains_key(&record.topic) {
             if routes.len() >= CACHED_TOPICS_MAX {
                 routes.clear();
             }
-            routes.insert(record.topic.clone(), rules.route(&record.topic)?);
+            routes.insert(record.topic.clone(), rules.route(&record.topic, health)?);
         }
         match routes.get_mut(&record.topic) {
             Some(Some(route)) => route.apply(record),
@@ -90,7 +93,7 @@ pub fn make(config: &Config) -> Made {
 
 impl Rules {
     /// `None` if the records of the topic stay as they are.
-    fn route(&mut self, original: &str) -> Result<Option<Route>> {
+    fn route(&mut self, original: &str, health: &Health) -> Result<Option<Route>> {
         let topic = self.topics.route(original)?;
         if topic.is_empty() || !self.topics.matches(original)? {
             return Ok(None);
@@ -99,6 +102,12 @@ impl Rules {
             Some(router) => (&*router.route(original)?).into(),
             None => original.into(),
         };
+        if self.key_field.is_some()
+            && let Some(other) = self.identifiers.claim(&format!("{topic} {table}"), original)
+        {
+            health.warn(&format!("shared keys {topic}"), format_args!("ByLogicalTableRouter gives {other} and {original} the same identifier in {topic}, so their rows can \
+                     replace each other. Change key.field.regex or key.field.replacement."));
+        }
         Ok(Some(Route {
             namespace: if self.has_avro_names { avro_name(&topic) } else { topic.to_string() },
             topic,

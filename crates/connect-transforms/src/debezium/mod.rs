@@ -8,9 +8,9 @@ mod metadata;
 mod outbox;
 mod unwrap;
 
-use connect_api::{Error, Plugins, Record, Result, Schema, Struct, Type, Value};
+use connect_api::{Error, Health, Plugins, Record, Result, Schema, Struct, Type, Value};
 
-use crate::shape::Defaults;
+use crate::shape;
 
 /// The version of Debezium whose results these are.
 const VERSION: &str = "3.3.1.Final";
@@ -36,13 +36,13 @@ fn is_event(record: &Record) -> bool {
     record.value.schema.as_ref().and_then(Schema::name).is_some_and(|name| name.ends_with(".Envelope"))
 }
 
-/// The schema of a field, and its value or its default.
+/// The schema of a field, and its value. A required field that is unset has its default.
 fn field<'a>(row: &'a Struct, name: &str) -> Result<(&'a Schema, &'a Value)> {
     let field = row
         .schema()
         .field(name)
         .ok_or_else(|| Error::data(format_args!("{name} is not a valid field name")))?;
-    Ok((&field.schema, field.schema.or_default(&row.values()[field.index])))
+    Ok((&field.schema, field.schema.or_default_if_required(&row.values()[field.index])))
 }
 
 /// A field that must have this type, unless it is null. As in Java, its default does not count.
@@ -59,6 +59,19 @@ fn take_row(event: &mut Struct, name: &str) -> Result<(Schema, Value)> {
         .field(name)
         .cloned()
         .ok_or_else(|| Error::data(format_args!("Unknown field: {name}")))?;
-    let row = Defaults(true).apply(&field.schema, std::mem::take(&mut event.values_mut()[field.index]));
+    let row = shape::or_default(&field.schema, std::mem::take(&mut event.values_mut()[field.index]));
     Ok((field.schema, row))
+}
+
+/// Counts a delete or a truncate that unwrapping drops. A tombstone that is kept does the work of its delete.
+fn count_dropped(event: &Struct, topic: &str, keeps_tombstones: bool, health: &Health) {
+    let (operation, remedy) = match event.get("op").ok().and_then(Value::as_str) {
+        Some("t") => ("truncate", "Remove the old rows there, or use a sink that reads change events."),
+        _ if keeps_tombstones => return,
+        _ => ("delete", "To pass deletes on, change the transform's handling mode."),
+    };
+    shape::count_loss(
+        health,
+        &format!("Unwrapping has dropped a {operation} of {topic}, so sinks keep the rows. {remedy}"),
+    );
 }

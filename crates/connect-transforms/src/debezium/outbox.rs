@@ -1,7 +1,7 @@
 //! `EventRouter` turns each row that is inserted into an outbox table into a record of the topic that the row names.
 
 use connect_api::{
-    Config, ConfigDef, ConfigError, Data, Error, Key, Origin, Outcome, Record, Regex, Result, Schema,
+    Config, ConfigDef, ConfigError, Data, Error, Health, Key, Origin, Outcome, Record, Regex, Result, Schema,
     SchemaBuilder, Struct, Transform, Type,
 };
 use tracing::{error, warn};
@@ -110,6 +110,7 @@ fn parse_placements(items: &[String]) -> Result<Vec<Placement>, ConfigError> {
 
 struct EventRouter {
     config: Config,
+    health: Health,
     placements: Vec<Placement>,
     router: Router,
 }
@@ -121,12 +122,17 @@ pub fn make(config: &Config) -> Made {
     let router = Router::new(config.string("route.topic.regex"), config.string("route.topic.replacement"))?;
     Ok(Box::new(EventRouter {
         config: config.clone(),
+        health: Health::default(),
         placements: parse_placements(config.list(PLACEMENT))?,
         router,
     }))
 }
 
 impl Transform for EventRouter {
+    fn set_health(&mut self, health: Health) {
+        self.health = health;
+    }
+
     fn apply(&mut self, record: &mut Record, _: Option<&Origin>) -> Result<Outcome> {
         if record.value.value.is_null() {
             return Ok(Outcome::Drop);
@@ -159,6 +165,10 @@ impl EventRouter {
             "error" => error!("{message}. It is dropped."),
             _ => return Err(Error::data(message)),
         }
+        shape::count_loss(
+            &self.health,
+            &format!("EventRouter has dropped an update of {topic}. Only insert into an outbox."),
+        );
         Ok(())
     }
 
@@ -169,10 +179,16 @@ impl EventRouter {
         if self.config.boolean("table.expand.json.payload") && !value.is_null() {
             let keeps_nulls =
                 !self.config.string("table.json.payload.null.behavior").eq_ignore_ascii_case("ignore");
-            match value.as_str().and_then(|text| json::expand(text, column, keeps_nulls)) {
+            match value.as_str().and_then(|text| json::expand(text, column, keeps_nulls, &self.health)) {
                 Some(expanded) => return Ok(expanded),
-                None => warn!(
-                    "A payload is not expanded, because it is not a JSON object or array with one type in each array."
+                None if value.as_str().is_some_and(|text| text.trim().is_empty()) => {}
+                None => shape::count_loss(
+                    &self.health,
+                    &format!(
+                        "EventRouter has not expanded a payload, because it is too large, or is not a JSON object or \
+                         array with one type in each array. {}",
+                        json::REMEDY
+                    ),
                 ),
             }
         }

@@ -1,12 +1,12 @@
 //! `ExtractNewRecordState` replaces a change event by the row that it has left.
 
 use connect_api::{
-    Config, ConfigDef, Data, Error, Header, Key, Origin, Outcome, Record, Result, Schema, SchemaBuilder,
-    Struct, Transform, Type, Value,
+    Config, ConfigDef, Data, Error, Header, Health, Key, Origin, Outcome, Record, Result, Schema,
+    SchemaBuilder, Struct, Transform, Type, Value,
 };
 
 use super::metadata::{Reference, Resolved, resolve_all};
-use super::{is_event, take_row, typed};
+use super::{count_dropped, is_event, take_row, typed};
 use crate::Made;
 use crate::headers::typed_header;
 use crate::insert::InsertField;
@@ -66,6 +66,7 @@ fn delete_handling(config: &Config) -> (Delete, bool) {
 
 struct Unwrap {
     config: Config,
+    health: Health,
     delete: Delete,
     keeps_tombstones: bool,
     /// They add `__deleted` to a row that exists and to one that is deleted.
@@ -85,6 +86,7 @@ pub fn make(config: &Config) -> Made {
     let (delete, keeps_tombstones) = delete_handling(config);
     Ok(Box::new(Unwrap {
         config: config.clone(),
+        health: Health::default(),
         delete,
         keeps_tombstones,
         marks: ["false", "true"].map(|text| InsertField::of_text("__deleted", text, Defaults::new(config))),
@@ -96,6 +98,12 @@ pub fn make(config: &Config) -> Made {
 }
 
 impl Transform for Unwrap {
+    fn set_health(&mut self, health: Health) {
+        // The nulls of a deleted row often stand for columns that the log lacks, so they are not counted.
+        self.marks[0].set_health(health.clone());
+        self.health = health;
+    }
+
     fn apply(&mut self, record: &mut Record, _: Option<&Origin>) -> Result<Outcome> {
         if record.value.value.is_null() {
             let operations = self.headers.iter().filter(|reference| reference.field == "op");
@@ -114,6 +122,7 @@ impl Transform for Unwrap {
         let is_delete = event.get("after")?.is_null();
         // An event without any row is a truncate.
         if is_delete && (self.delete == Delete::Drop || event.get("before")?.is_null()) {
+            count_dropped(&event, &record.topic, self.keeps_tombstones, &self.health);
             return Ok(Outcome::Drop);
         }
         self.unwrap(record, event, is_delete).map(|()| Outcome::Keep)
@@ -162,7 +171,8 @@ impl Unwrap {
     }
 
     fn add_fields(&mut self, row: &mut Data, event: &Schema, added: Vec<Value>) -> Result<()> {
-        let (schema, mut values) = Defaults(false).open(shape::take_struct(&mut row.value, PURPOSE)?);
+        let (schema, mut values) =
+            Defaults(false).open(shape::take_struct(&mut row.value, PURPOSE)?, &self.health);
         let (fields, schemas) = self.resolved(event)?;
         let add = |builder: SchemaBuilder, field: &Resolved| {
             builder.try_field(field.name.clone(), field.schema.clone())
@@ -200,8 +210,12 @@ impl Unwrap {
             if (!keeps_required && !listed.is_empty())
                 || schema.fields().iter().any(|field| is_dropped(&field.name))
             {
-                let values = Defaults(true).open(shape::take_struct(&mut data.value, PURPOSE)?).1;
-                *data = Selection::new(&schema, |name| (!is_dropped(name)).then_some(name))?.apply(values)?;
+                let row = shape::take_struct(&mut data.value, PURPOSE)?;
+                *data = Selection::new(&schema, |name| (!is_dropped(name)).then_some(name))?.apply(
+                    row,
+                    Defaults::new(&self.config),
+                    &self.health,
+                )?;
             }
         }
         Ok(())

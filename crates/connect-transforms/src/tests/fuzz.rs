@@ -1,6 +1,9 @@
 //! No config, pattern or record makes a transform panic.
 
+use connect_api::BigDecimal;
+
 use super::java::{Fixture, config_of, start};
+use super::losses::plain_json;
 use super::notation::text;
 use super::{catalog, transform, with_payload};
 use crate::dates::DateFormat;
@@ -61,12 +64,14 @@ fn a_strict_pattern_reads_what_it_writes() {
 }
 
 #[test]
-fn an_expanded_payload_fits_its_schema() {
+fn an_expanded_payload_fits_its_schema_and_keeps_its_numbers() {
     let event = &Fixture::read().sets["payloads"][0].0;
     let parts = [
         "1",
         "5000000000",
         "1.5",
+        "9007199254740993",
+        "0.12345678901234567890123",
         "null",
         "\"s\"",
         "[]",
@@ -80,11 +85,20 @@ fn an_expanded_payload_fits_its_schema() {
         "EventRouter",
         &[("table.expand.json.payload", "true"), ("table.json.payload.null.behavior", "optional_bytes")],
     );
+    let mut json = plain_json();
+    let numbers = |text: &str| {
+        let words = text.split([',', ':', '[', ']', '}']);
+        let mut numbers: Vec<BigDecimal> = words.filter_map(|word| word.parse().ok()).collect();
+        numbers.sort();
+        numbers
+    };
     each_seed(1000, |random| {
         let grow = |json: String, _| json.replacen('_', pick::<&str>(&parts, random), 1);
         let payload = (0..12).fold(r#"[{"a":_},{"a":_}]"#.to_owned(), grow).replace('_', "1");
         let mut record = with_payload(event, &payload);
         let _ = router.apply(&mut record, None).unwrap();
+        let written = json.to_json(&record.value).expect(&payload).unwrap();
+        assert_eq!(numbers(str::from_utf8(written).unwrap()), numbers(&payload));
         record.value.schema.unwrap().validate(&record.value.value).expect(&payload);
     });
 }

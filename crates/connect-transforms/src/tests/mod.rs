@@ -4,6 +4,7 @@ mod documented;
 mod fuzz;
 mod java;
 mod limits;
+mod losses;
 mod notation;
 mod patterns;
 
@@ -58,7 +59,7 @@ fn payloads_that_debezium_cannot_expand_lose_nothing() {
             "Struct{a=[Struct{o=Struct{x=1}}, Struct{o=Struct{y=2},b=true}, null]}",
         ),
         (r#"{"a":[{"x":1},{"x":"text"}]}"#, r#"{"a":[{"x":1},{"x":"text"}]}"#),
-        (r#"{"a":[[{"x":1}],[{"y":1}]]}"#, r#"{"a":[[{"x":1}],[{"y":1}]]}"#),
+        (r#"{"a":[[{"x":1}],[{"y":1}]]}"#, "Struct{a=[[Struct{x=1}], [Struct{y=1}]]}"),
     ] {
         let mut record = with_payload(&java::Fixture::read().sets["payloads"][0].0, payload);
         let _ = transform("EventRouter", &[("table.expand.json.payload", "true")])

@@ -27,7 +27,9 @@ fn patterns_give_what_they_give_in_java() {
         };
         // Java's null for a route means that the topic stays.
         let java = if case[0] == "route" && case[4].is_null() { &case[3] } else { &case[case.len() - 1] };
-        if ours != *java {
+        // Java reads these microseconds as milliseconds.
+        let is_corrected = line.contains("61.123456");
+        if (ours != *java) != is_corrected {
             differences.push(format!("{line}: ours is {ours}"));
         }
     }
