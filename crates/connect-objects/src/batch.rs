@@ -97,6 +97,10 @@ impl Batch {
         }
     }
 
+    pub fn starts_file(&self, entry: &Entry) -> bool {
+        !entry.names.has_offset() || !self.groups.contains_key(entry.place)
+    }
+
     pub fn is_full(&self, plan: &Plan) -> bool {
         self.records >= plan.rotation.records_max
             || self.file_records >= plan.rotation.file_records_max

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use connect_api::{Data, Error, Field, Map, Result, Schema, Struct, Type, Value};
+use connect_api::{Data, Error, Field, Health, Map, Result, Schema, Str, Struct, Type, Value};
+use connect_converters::avro::DecimalType;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Compatibility {
@@ -19,7 +20,12 @@ pub struct Evolution(Option<Schema>);
 
 impl Evolution {
     /// The value in the files' schema. If it keeps another schema, the files have that one from now on.
-    pub fn fit<'a>(&mut self, compatibility: Compatibility, data: &'a Data) -> Result<Cow<'a, Data>> {
+    pub fn fit<'a>(
+        &mut self,
+        compatibility: Compatibility,
+        data: &'a Data,
+        health: &Health,
+    ) -> Result<Cow<'a, Data>> {
         let applies = compatibility != Compatibility::None && !data.value.is_null();
         let Some(schema) = data.schema.as_ref().filter(|_| applies) else { return Ok(Cow::Borrowed(data)) };
         if schema.version().is_none() {
@@ -30,55 +36,99 @@ impl Evolution {
             Compatibility::Forward => schema.version() >= current.version(),
             _ => schema.version() <= current.version(),
         };
+        if let Some(current) = self.0.as_ref().filter(takes) {
+            // All change events of a table have one version, so the same version may well be the newer schema.
+            let may_be_newer =
+                compatibility == Compatibility::Backward && schema.version() == current.version();
+            let mut projection = Projection { may_be_newer, dropped: Vec::new() };
+            if let Some(value) = projection.value(schema, &data.value, current) {
+                for name in projection.dropped {
+                    let text = format_args!(
+                        "The sink has dropped the field {name}, which the schema of its files lacks. To keep all \
+                         fields, set schema.compatibility=NONE."
+                    );
+                    health.count_loss(&format!("projected {name}"), 1, text);
+                }
+                return Ok(Cow::Owned(Data::new(current.clone(), value)));
+            }
+        }
         // A value that cannot be projected starts a new file.
-        let projected = self
-            .0
-            .as_ref()
-            .filter(takes)
-            .and_then(|current| Some(Data::new(current.clone(), project(schema, &data.value, current)?)));
-        if projected.is_none() {
-            self.0 = Some(schema.clone());
-        }
-        Ok(projected.map_or(Cow::Borrowed(data), Cow::Owned))
+        self.0 = Some(schema.clone());
+        Ok(Cow::Borrowed(data))
     }
 }
 
-/// The rules of Kafka's `SchemaProjector`, except that a null which both schemas allow stays null.
-fn project(source: &Schema, value: &Value, target: &Schema) -> Option<Value> {
-    if value.is_null() && source.is_optional() && target.is_optional() {
-        return Some(Value::Null);
-    }
-    let value = source.or_default(value);
-    if value.is_null() {
-        return absent(target);
-    }
-    if source.kind() != target.kind() {
-        return promote(value, target.kind()).filter(|_| target.logical().is_none());
-    }
-    if source.name() != target.name() || source.parameter("scale") != target.parameter("scale") {
-        return None;
-    }
-    let item = |item| project(source.value_schema()?, item, target.value_schema()?);
-    Some(match value {
-        Value::Array(items) => Value::Array(items.iter().map(item).collect::<Option<_>>()?),
-        Value::Map(map) => {
-            let key = |key| project(source.key_schema()?, key, target.key_schema()?);
-            Value::Map(map.iter().map(|(name, value)| key(name).zip(item(value))).collect::<Option<Map>>()?)
-        }
-        Value::Struct(value) => {
-            let field = |wanted: &Field| match source.field(&wanted.name) {
-                Some(field) => project(&field.schema, value.values().get(field.index)?, &wanted.schema),
-                None => absent(&wanted.schema),
+/// The rules of Kafka's `SchemaProjector`, except that no value changes: a null stays null, and no number is rounded.
+struct Projection {
+    /// If so, no field is dropped, and none gets a default that the source may no longer have.
+    may_be_newer: bool,
+    /// The fields whose values were left out.
+    dropped: Vec<Str>,
+}
+
+impl Projection {
+    fn value(&mut self, source: &Schema, value: &Value, target: &Schema) -> Option<Value> {
+        let value = source.or_default_if_required(value);
+        if value.is_null() {
+            return if source.is_optional() {
+                target.is_optional().then_some(Value::Null)
+            } else {
+                self.absent(target)
             };
-            let values = target.fields().iter().map(field).collect::<Option<_>>()?;
-            Value::Struct(Struct::from_values(target.clone(), values))
         }
-        other => other.clone(),
-    })
-}
+        // The name has the unit of a time.
+        if source.name() != target.name() || source.parameter("scale") != target.parameter("scale") {
+            return None;
+        }
+        if source.kind() != target.kind() {
+            return promote(value, target.kind());
+        }
+        Some(match value {
+            Value::Array(items) => {
+                let item = |item| self.value(source.value_schema()?, item, target.value_schema()?);
+                Value::Array(items.iter().map(item).collect::<Option<_>>()?)
+            }
+            Value::Map(map) => {
+                let entry = |(key, item)| {
+                    let key = self.value(source.key_schema()?, key, target.key_schema()?)?;
+                    Some((key, self.value(source.value_schema()?, item, target.value_schema()?)?))
+                };
+                Value::Map(map.iter().map(entry).collect::<Option<Map>>()?)
+            }
+            Value::Struct(row) => self.structure(row, target)?.into(),
+            Value::Decimal(decimal)
+                if decimal.to_big().digits() > DecimalType::of(target).ok()?.precision as u64 =>
+            {
+                return None;
+            }
+            other => other.clone(),
+        })
+    }
 
-fn absent(schema: &Schema) -> Option<Value> {
-    schema.default_value().cloned().or(schema.is_optional().then_some(Value::Null))
+    fn structure(&mut self, row: &Struct, target: &Schema) -> Option<Struct> {
+        for (field, value) in row.iter().filter(|(field, _)| target.field(&field.name).is_none()) {
+            if self.may_be_newer {
+                return None;
+            }
+            if !value.is_null() {
+                self.dropped.push(field.name.clone());
+            }
+        }
+        let field = |wanted: &Field| match row.schema().field(&wanted.name) {
+            Some(field) => self.value(&field.schema, &row.values()[field.index], &wanted.schema),
+            None => self.absent(&wanted.schema),
+        };
+        let values = target.fields().iter().map(field).collect::<Option<_>>()?;
+        Some(Struct::from_values(target.clone(), values))
+    }
+
+    fn absent(&self, schema: &Schema) -> Option<Value> {
+        match schema.default_value() {
+            Some(_) if self.may_be_newer => None,
+            Some(default) => Some(default.clone()),
+            None => schema.is_optional().then_some(Value::Null),
+        }
+    }
 }
 
 /// A number as a wider type.
@@ -91,8 +141,8 @@ fn promote(value: &Value, kind: Type) -> Option<Value> {
         Type::Int16 => Some((number as i16).into()),
         Type::Int32 => Some((number as i32).into()),
         Type::Int64 => Some(number.into()),
-        Type::Float32 => Some((number as f32).into()),
-        Type::Float64 => Some((number as f64).into()),
+        Type::Float32 if number.unsigned_abs() <= 1 << f32::MANTISSA_DIGITS => Some((number as f32).into()),
+        Type::Float64 if number.unsigned_abs() <= 1 << f64::MANTISSA_DIGITS => Some((number as f64).into()),
         _ => None,
     }
 }

@@ -10,6 +10,7 @@ mod evolution;
 mod format;
 mod keys;
 mod ledger;
+mod losses;
 mod marker;
 mod names;
 mod partition;

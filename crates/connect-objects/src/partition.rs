@@ -1,13 +1,15 @@
 //! One topic partition in a task: which records are new, which files they go to, and which offset Kafka may commit.
 
+use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use connect_api::{Error, ErrorKind, Result, SinkContext, SinkRecord, TopicPartition};
+use connect_api::{Error, ErrorKind, Names, Result, SinkContext, SinkRecord, TopicPartition};
 
 use crate::batch::{Batch, Entry};
 use crate::evolution::Evolution;
 use crate::ledger::{Ledger, Target};
+use crate::losses;
 use crate::marker::Progress;
 use crate::plan::{Nulls, Plan};
 
@@ -21,6 +23,7 @@ pub struct Shared {
     pub context: SinkContext,
     /// `errors.tolerance=all`
     pub skips_bad_records: bool,
+    pub file_owners: RefCell<Names>,
 }
 
 pub struct Partition {
@@ -40,6 +43,8 @@ pub struct Partition {
     /// are those in the store.
     skipping: Option<(i64, i64)>,
     evolution: Evolution,
+    /// Whether the last value was a change event.
+    has_change_events: bool,
     place: String,
 }
 
@@ -60,6 +65,7 @@ impl Partition {
             is_halted: false,
             skipping: None,
             evolution: Evolution::default(),
+            has_change_events: false,
             place: String::new(),
         }
     }
@@ -161,7 +167,7 @@ impl Partition {
             "{id} has new records at offsets that the sink has written, so the topic was created again. The sink writes \
              them beside the old files."
         );
-        shared.context.health().warn(&format!("new topic {}", id.topic), text);
+        shared.context.health().report_gap(&format!("new topic {}", id.topic), text);
         self.close_files()?;
         self.progress.begin_new_topic();
         self.to_report.clear();
@@ -179,8 +185,15 @@ impl Partition {
             return Err(error);
         }
         if shared.skips_bad_records {
-            // Without a dead letter topic or a log, `errors.tolerance=all` skips the record silently.
-            drop(shared.context.report(record, error));
+            if shared.context.report(record, error).is_err() {
+                let text = "errors.tolerance=all has dropped records that the sink cannot write. To keep them, set \
+                            errors.deadletterqueue.topic.name.";
+                shared.context.health().count_loss(
+                    "refused",
+                    u64::from(!self.is_redundant_tombstone(record)),
+                    text,
+                );
+            }
             self.progress.pass(record, now_ms);
             self.progress.refuse_last();
             return Ok(());
@@ -190,9 +203,17 @@ impl Partition {
         shared.context.report(record, error)
     }
 
+    fn is_redundant_tombstone(&self, record: &SinkRecord) -> bool {
+        self.has_change_events && record.record.value.value.is_null()
+    }
+
     fn write(&mut self, shared: &Shared, record: &SinkRecord, now_ms: i64) -> Result<()> {
         let plan = &shared.plan;
         let is_null = record.record.value.value.is_null();
+        let health = shared.context.health();
+        if !is_null && matches!(plan.nulls, Nulls::Ignore | Nulls::Report) {
+            self.has_change_events = losses::is_change_event(&record.record.value.value);
+        }
         let (names, outputs) = match &plan.nulls {
             Nulls::Fail if is_null => {
                 return Err(Error::data(
@@ -203,7 +224,12 @@ impl Partition {
             Nulls::Report if is_null && shared.skips_bad_records => {
                 return Err(Error::data("Skipping null value record."));
             }
-            Nulls::Ignore | Nulls::Report if is_null => return Ok(()),
+            Nulls::Ignore | Nulls::Report if is_null => {
+                let text =
+                    "The sink has ignored tombstones. To keep them, set behavior.on.null.values=write.";
+                health.count_loss("tombstones", u64::from(!self.is_redundant_tombstone(record)), text);
+                return Ok(());
+            }
             Nulls::Apart(names) if is_null => (names, &plan.outputs[1..]),
             _ => (&plan.names, &plan.outputs[..]),
         };
@@ -215,8 +241,11 @@ impl Partition {
         };
         let mut place = std::mem::take(&mut self.place);
         names.place(record, time_ms, &mut place)?;
-        let value = self.evolution.fit(plan.compatibility, &record.record.value)?;
-        let rows = outputs.iter().map(|output| output.view.of(record, &value)).collect::<Result<Vec<_>>>()?;
+        let value = self.evolution.fit(plan.compatibility, &record.record.value, health)?;
+        let rows = outputs
+            .iter()
+            .map(|output| output.view.of(record, &value, health))
+            .collect::<Result<Vec<_>>>()?;
         let entry =
             Entry { place: &place, names, outputs, rows: &rows, offset: record.origin.offset, time_ms };
         if self.batch.as_ref().is_some_and(|batch| batch.ends_before(plan, &entry)) {
@@ -226,7 +255,11 @@ impl Partition {
             Some(batch) => batch,
             none => none.insert(Batch::new(plan, &entry, now_ms)?),
         };
+        if batch.starts_file(&entry) {
+            losses::check_new_file(&entry, record, &mut shared.file_owners.borrow_mut(), health)?;
+        }
         batch.add(&entry, &shared.target)?;
+        losses::count_split_records(&entry, health);
         self.place = place;
         Ok(())
     }

@@ -72,7 +72,7 @@ impl Sink {
         let skips_bad_records = tolerance.is_some_and(|text| text.trim().eq_ignore_ascii_case("all"));
         target.health = context.health().clone();
         target.store.report_to(context.health());
-        let shared = Shared { plan, target, context, skips_bad_records };
+        let shared = Shared { plan, target, context, skips_bad_records, file_owners: Default::default() };
         Sink { shared, partitions: BTreeMap::new(), retry_delay_ms, retry_at_ms: 0, failure: None }
     }
 

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use connect_api::{
-    Data, Error, Header, Result, Schema, SchemaBuilder, SinkRecord, Struct, Type, Value, values,
+    Data, Error, Header, Health, Result, Schema, SchemaBuilder, SinkRecord, Struct, Type, Value, values,
 };
 
 use crate::aiven::Envelope;
@@ -27,7 +27,7 @@ static HEADERS: LazyLock<Schema> = LazyLock::new(|| SchemaBuilder::array(HEADER.
 
 impl View {
     /// `value` is the record's value in the schema of the files.
-    pub fn of<'a>(&self, record: &'a SinkRecord, value: &'a Data) -> Result<Cow<'a, Data>> {
+    pub fn of<'a>(&self, record: &'a SinkRecord, value: &'a Data, health: &Health) -> Result<Cow<'a, Data>> {
         Ok(match self {
             View::Value => Cow::Borrowed(value),
             View::Key if record.record.key.value.is_null() => {
@@ -42,7 +42,7 @@ impl View {
                 let pairs: Vec<Value> = record.record.headers.iter().map(pair).collect();
                 Cow::Owned(Data::new(HEADERS.clone(), pairs))
             }
-            View::Envelope(envelope) => Cow::Owned(envelope.of(record)?),
+            View::Envelope(envelope) => Cow::Owned(envelope.of(record, health)?),
         })
     }
 }

@@ -3,7 +3,9 @@
 use std::cell::RefCell;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use connect_api::{Bytes, Data, Error, Map, Result, Schema, SchemaBuilder, SinkRecord, Struct, Type, Value};
+use connect_api::{
+    Bytes, Data, Error, Health, Map, Result, Schema, SchemaBuilder, SinkRecord, Struct, Type, Value,
+};
 
 use crate::format::Json;
 use crate::view::header_text;
@@ -25,12 +27,12 @@ pub struct Envelope {
 }
 
 impl Envelope {
-    pub fn of(&self, record: &SinkRecord) -> Result<Data> {
+    pub fn of(&self, record: &SinkRecord, health: &Health) -> Result<Data> {
         let mut out = Vec::new();
         match &self.shape {
             Shape::Csv { encodes_value } => self.csv(record, *encodes_value, &mut out)?,
             Shape::Json(json) => self.json(record, json, &mut out)?,
-            Shape::Struct(last) => return self.structure(record, &mut last.borrow_mut()),
+            Shape::Struct(last) => return self.structure(record, &mut last.borrow_mut(), health),
         }
         Ok(Data::schemaless(Bytes::from(out)))
     }
@@ -94,6 +96,7 @@ impl Envelope {
         &self,
         SinkRecord { record, origin, .. }: &SinkRecord,
         last: &mut Option<Schema>,
+        health: &Health,
     ) -> Result<Data> {
         let part = |field: &String| match &**field {
             "key" => record.key.clone(),
@@ -103,6 +106,9 @@ impl Envelope {
             _ => {
                 let headers: Map =
                     record.headers.iter().map(|it| (it.key.clone(), header_text(it))).collect();
+                let text =
+                    "The sink has kept only the last header of a name. To keep all, write JSON or CSV.";
+                health.count_loss("repeated header", (record.headers.len() - headers.len()) as u64, text);
                 Data::new(
                     SchemaBuilder::map(Schema::of(Type::String), Schema::optional(Type::String)).build(),
                     headers,

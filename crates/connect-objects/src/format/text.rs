@@ -44,6 +44,20 @@ pub struct TextFormat {
 }
 
 impl TextFormat {
+    /// Whether a reader of the file would take the value for several records.
+    pub fn would_split(&self, value: &Value) -> bool {
+        let bytes = match (&self.json, value) {
+            (None, Value::Bytes(bytes)) => bytes,
+            (None, Value::String(text)) => text.as_bytes_ref(),
+            _ => return false,
+        };
+        let separator = self.separator.as_bytes();
+        let bytes = bytes.strip_suffix(separator).unwrap_or(bytes);
+        // The search for one byte is much faster.
+        separator.first().is_some_and(|first| bytes.contains(first))
+            && bytes.windows(separator.len()).any(|window| window == separator)
+    }
+
     pub(super) fn open(&self, mut spool: Spool) -> Box<dyn Writer> {
         spool.tail.extend_from_slice(self.start.as_bytes());
         Box::new(TextWriter { format: self.clone(), spool, records: 0, mark: 0 })

@@ -84,6 +84,16 @@ impl Template {
         self.has_time
     }
 
+    /// Whether the partition's number touches another variable, so that partition 1 at 10 can look like 11 at 0.
+    pub fn is_ambiguous(&self) -> bool {
+        let pieces =
+            self.pieces.iter().filter(|piece| !matches!(piece, Piece::Text(text) if text.is_empty()));
+        pieces.clone().zip(pieces.skip(1)).any(|pair| match pair {
+            (Piece::Partition(_), other) | (other, Piece::Partition(_)) => !matches!(other, Piece::Text(_)),
+            _ => false,
+        })
+    }
+
     pub fn has_offset(&self) -> bool {
         !self.offset_widths.is_empty()
     }

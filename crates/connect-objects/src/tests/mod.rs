@@ -1,6 +1,7 @@
 //! Tests with a store in memory and a clock that the test sets. `compat/connectors` has those against servers.
 
 mod files;
+mod losses;
 mod model;
 mod once;
 
