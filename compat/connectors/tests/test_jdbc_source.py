@@ -111,6 +111,19 @@ def test_updates_and_deletes_are_no_gap(source, mode):
 
 
 @full
+@on("postgres", "mariadb")
+def test_a_query_with_a_join_a_limit_and_a_delay_is_read_whole(source):
+    source.sql("create table items as select 1 as parent, 1 as n union select 1, 2 union select 1, 3")
+    query = {"query": "select t.*, n from t join items on parent = t.id -- comment", "query.suffix": "LIMIT 2"}
+    source.start(
+        query
+        | {"topic.prefix": f"{source.name}t", "incrementing.column.name": "id", "timestamp.delay.interval.ms": 100}
+    )
+    assert source.is_quiet(), source.warnings()
+    assert sorted(row["n"] for row in source.rows(3)) == [1, 2, 3]
+
+
+@full
 @on(*SERVERS)
 def test_a_user_with_only_select_learns_of_a_restarted_counter(source):
     source.sql("insert into t (id) values (default), (default)")

@@ -57,7 +57,7 @@ pub fn own() -> ConfigDef {
 
 fn modes(definition: ConfigDef) -> ConfigDef {
     let column = "A column whose numbers only grow. If empty, the column that the database numbers.";
-    let delay = "Rows are read once their timestamp is this old, so that open transactions can commit first.";
+    let delay = "Rows are read once they are this old, so that open transactions can commit first.";
     let initial = "Without an offset, rows after these milliseconds since 1970 are read. -1 is now. If unset, all rows.";
     definition
         .key(
