@@ -366,7 +366,6 @@ def test_an_incremental_snapshot_with_awkward_keys(source):
     settings = {"signal.data.collection": f"{source.name}.signals", "incremental.snapshot.chunk.size": 1}
     source.start({**settings, "snapshot.mode": "no_data"})
     source.sql("""insert into signals values ('1', 'execute-snapshot', '{"data-collections": [".*"]}')""")
-    source.warning("whose a is null")
-    source.rows("nulls", 1)
+    assert source.rows("nulls", 2) == [{"a": 1}, {"a": None}]
     counts = {kind: len(source.rows(f"k{at}", 1)) for at, kind in enumerate(keys)}
     assert counts == {kind: len(values) for kind, values in keys.items()}

@@ -50,25 +50,22 @@ impl ChunkQueries<'_> {
         Ok(Some(known.cloned().unwrap_or(present)))
     }
 
-    /// A row with a null in its key lies in no chunk's range.
-    async fn warn_of_null_keys(&mut self, query: &ChunkQuery<'_>, key: &[&Column]) -> Result<()> {
-        let id = &query.table.id;
-        for column in key.iter().filter(|column| column.is_optional) {
-            let sql = format!(
-                "SELECT 1 FROM {} WHERE {} IS NULL LIMIT 1",
-                quote_table(id),
-                quote_name(&column.name)
-            );
-            if !self.server.rows::<1>(&sql).await?.is_empty() {
-                let message = format!(
-                    "The incremental snapshot of {id} may miss the rows whose {} is null. Send the signal again with a \
-                     surrogate-key that is unique and never null",
-                    column.name
-                );
-                self.settings.shared.warn(&format!("null keys of {id}"), message);
-            }
-        }
-        Ok(())
+    /// The key of the row that follows `skipped` rows in this direction.
+    async fn key(
+        &mut self,
+        query: &ChunkQuery<'_>,
+        direction: &str,
+        skipped: usize,
+    ) -> Result<Option<KeyText>> {
+        let captured = self.captured(&query.table.id).await?;
+        let key = key_columns(&captured, query);
+        let sql = format!(
+            "SELECT {} {} LIMIT 1 OFFSET {skipped}",
+            key_texts(&key).join(", "),
+            from(query, &key, direction)?
+        );
+        let row = self.server.typed_rows(&sql).await?.pop();
+        Ok(row.map(|row| row.iter().map(|value| text(Some(value))).collect()))
     }
 
     async fn captured(&mut self, id: &TableId) -> Result<Rc<Captured>> {
@@ -92,28 +89,18 @@ impl Chunks for ChunkQueries<'_> {
     }
 
     async fn greatest_key(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>> {
-        let captured = self.captured(&query.table.id).await?;
-        let key = key_columns(&captured, query);
-        self.warn_of_null_keys(query, &key).await?;
-        let sql = format!("SELECT {} {} LIMIT 1", key_texts(&key), from(query, &key, " DESC")?);
-        Ok(self
-            .server
-            .typed_rows(&sql)
-            .await?
-            .pop()
-            .map(|row| row.iter().map(|value| text(Some(value))).collect()))
+        self.key(query, " DESC", 0).await
+    }
+
+    async fn key_at_limit(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>> {
+        self.key(query, "", query.limit.saturating_sub(1)).await
     }
 
     async fn rows(&mut self, query: &ChunkQuery<'_>) -> Result<Chunk> {
         let captured = self.captured(&query.table.id).await?;
         let (key, count) = (key_columns(&captured, query), captured.declared.columns.len());
-        let sql = format!(
-            "SELECT {}, {} {} LIMIT {}",
-            select_list(&captured),
-            key_texts(&key),
-            from(query, &key, "")?,
-            query.limit
-        );
+        let items = [vec![select_list(&captured)], key_texts(&key)].concat().join(", ");
+        let sql = format!("SELECT {items} {} LIMIT {}", from(query, &key, "")?, query.limit);
         let rows = self.server.typed_rows(&sql).await?;
         let last_key = rows.last().map(|row| row.iter().skip(count).map(|value| text(Some(value))).collect());
         if self.settings.shared.read_only {
@@ -146,13 +133,13 @@ fn is_number(column: &Column) -> bool {
     matches!(column.kind, Boolean | Integer(_) | Float | Double | Decimal | Bit | Year | Enum | Set)
 }
 
-fn key_texts(key: &[&Column]) -> String {
+fn key_texts(key: &[&Column]) -> Vec<String> {
     let item = |column: &&Column| match quote_name(&column.name) {
         name if is_number(column) => format!("CAST({name} + 0 AS CHAR)"),
         name if column.kind == Kind::Binary => format!("HEX({name})"),
         name => format!("CAST({name} AS CHAR)"),
     };
-    key.iter().map(item).collect::<Vec<_>>().join(", ")
+    key.iter().map(item).collect()
 }
 
 /// The text comes from the stored offset, which users can set.
@@ -180,14 +167,13 @@ fn compare(key: &[&Column], values: &[String], strict: &str, last: &str) -> Resu
 }
 
 fn from(query: &ChunkQuery, key: &[&Column], direction: &str) -> Result<String> {
-    let mut conditions = vec![query.condition.unwrap_or("TRUE").to_owned()];
+    let mut conditions = vec![query.condition.unwrap_or("TRUE").to_owned(), query.null_condition(quote_name)];
     conditions.extend(query.after.map(|after| compare(key, after, ">", ">")).transpose()?);
     conditions.extend(query.until.map(|until| compare(key, until, "<", "<=")).transpose()?);
     let order: Vec<_> = key.iter().map(|column| quote_name(&column.name) + direction).collect();
-    Ok(format!(
-        "FROM {} WHERE ({}) ORDER BY {}",
-        quote_table(&query.table.id),
-        conditions.join(") AND ("),
-        order.join(", ")
-    ))
+    let mut sql = format!("FROM {} WHERE ({})", quote_table(&query.table.id), conditions.join(") AND ("));
+    if !order.is_empty() {
+        sql += &format!(" ORDER BY {}", order.join(", "));
+    }
+    Ok(sql)
 }

@@ -16,8 +16,10 @@ use crate::position::Position;
 use crate::settings::SourceSettings;
 
 /// `sql_mode` changes the text of `SHOW CREATE TABLE`, and the padding of `CHAR`. The server's limits on statements would
-/// end every attempt at a snapshot. Only MySQL runs the first comment, and only MariaDB the second.
+/// end every attempt at a snapshot. A sort that compares only the start of long keys would make chunks skip rows.
+/// Only MySQL runs the first comment, and only MariaDB the second.
 const SESSION: &str = "SET sql_mode = '', sql_quote_show_create = 1, sql_select_limit = 18446744073709551615, \
+                       max_sort_length = CAST(GREATEST(@@max_sort_length, 4096) AS UNSIGNED), \
                        sql_big_selects = 1, autocommit = 1 /*!50708 , max_execution_time = 0 */ \
                        /*M!100300 , max_statement_time = 0, idle_transaction_timeout = 0, \
                        idle_readonly_transaction_timeout = 0 */";

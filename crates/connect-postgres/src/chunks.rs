@@ -1,5 +1,7 @@
 //! The queries of incremental snapshots.
 
+use std::ops::Range;
+
 use connect_api::{Error, Result};
 use connect_cdc::{Chunk, ChunkQuery, Chunks, KeyText, TableDefinition, TableId};
 use connect_db_connections::postgres::{Lsn, quote_literal, quote_name};
@@ -29,12 +31,12 @@ impl ChunkReader<'_> {
         self.table.as_ref().ok_or_else(|| Error::data("The table no longer exists."))
     }
 
-    /// The rows of the range, and the key of the last one.
+    /// The rows at these places of the range, and the key of the last one.
     async fn select(
         &mut self,
         query: &ChunkQuery<'_>,
         direction: &str,
-        limit: usize,
+        rows: Range<usize>,
     ) -> Result<(Vec<Tuple>, Option<KeyText>)> {
         let (listed, table) = self.table()?;
         let names =
@@ -43,15 +45,18 @@ impl ChunkReader<'_> {
             |name: &String| table.description.attributes.iter().position(|attribute| attribute.name == *name);
         let key: Vec<usize> = names.clone().filter_map(place).collect();
         let names: Vec<String> = names.map(|name| quote_name(name)).collect();
-        // No comparison is true for a NULL, so such a row could never end a chunk.
-        let mut conditions = vec![format!("({}) IS NOT NULL", names.join(", "))];
+        let mut conditions = vec![query.null_condition(quote_name)];
         conditions.extend(query.after.map(|after| scan::compare(&names, ">", after.iter())));
         conditions.extend(query.until.map(|until| scan::compare(&names, "<=", until.iter())));
         conditions.extend(query.condition.map(|condition| format!("({condition}\n)")));
         let order: Vec<String> = names.iter().map(|name| format!("{name} {direction}")).collect();
         let columns = scan::columns(table, &table.needed().chain(key.iter().copied()).collect::<Vec<_>>());
-        let (from, conditions, order) = (scan::from(listed), conditions.join(" AND "), order.join(", "));
-        let sql = format!("SELECT {columns} FROM {from} WHERE {conditions} ORDER BY {order} LIMIT {limit}");
+        let mut sql =
+            format!("SELECT {columns} FROM {} WHERE {}", scan::from(listed), conditions.join(" AND "));
+        if !order.is_empty() {
+            sql += &format!(" ORDER BY {}", order.join(", "));
+        }
+        sql += &format!(" LIMIT {} OFFSET {}", rows.len(), rows.start);
         let tuples = self.read_only(&sql).await?;
         let text = |tuple: &Tuple, index: usize| Some(tuple.get(index)?.text()?.to_owned());
         let last = tuples.last().and_then(|last| key.iter().map(|index| text(last, *index)).collect());
@@ -99,14 +104,18 @@ impl Chunks for ChunkReader<'_> {
     }
 
     async fn greatest_key(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>> {
-        Ok(self.select(query, "DESC", 1).await?.1)
+        Ok(self.select(query, "DESC", 0..1).await?.1)
+    }
+
+    async fn key_at_limit(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>> {
+        Ok(self.select(query, "ASC", query.limit.saturating_sub(1)..query.limit).await?.1)
     }
 
     async fn rows(&mut self, query: &ChunkQuery<'_>) -> Result<Chunk> {
         if let Some(xid) = self.last_xid {
             self.database.wait_for(xid).await?;
         }
-        let (tuples, last_key) = self.select(query, "ASC", query.limit).await?;
+        let (tuples, last_key) = self.select(query, "ASC", 0..query.limit).await?;
         let setup = self.database.setup.clone();
         if setup.shared.read_only {
             self.window_end = Some(self.database.log_end().await?);

@@ -1,8 +1,11 @@
-//! The queries that a source supplies for incremental snapshots.
+//! The queries that a source supplies for incremental snapshots, and how they make a chunk.
 
-use connect_api::Result;
+use connect_api::{Error, Result};
 
-use crate::{Row, TableDefinition, TableId};
+use crate::{Column, Row, TableDefinition, TableId};
+
+/// A chunk is held in memory, so equal keys may extend it by only this many rows.
+const EXTRA_ROWS_MAX: usize = 50_000;
 
 /// The columns of a key, in a text form that the source can turn back into SQL values.
 pub type KeyText = Vec<String>;
@@ -12,8 +15,10 @@ pub type KeyText = Vec<String>;
 pub struct ChunkQuery<'a> {
     /// The table.
     pub table: &'a TableDefinition,
-    /// The indexes of the key's columns.
+    /// The indexes of the key's columns. Without any, the rows have no order.
     pub key: &'a [usize],
+    /// Whether the rows have a null in their key. No comparison is true for a null, so these rows are in no range.
+    pub has_null_key: bool,
     /// The rows have a greater key than this.
     pub after: Option<&'a [String]>,
     /// The rows have no greater key than this.
@@ -22,6 +27,71 @@ pub struct ChunkQuery<'a> {
     pub condition: Option<&'a str>,
     /// The most rows.
     pub limit: usize,
+}
+
+impl<'a> ChunkQuery<'a> {
+    /// Any rows of the table.
+    pub(crate) fn new(table: &'a TableDefinition, limit: usize) -> ChunkQuery<'a> {
+        ChunkQuery { table, key: &[], has_null_key: false, after: None, until: None, condition: None, limit }
+    }
+
+    /// The SQL condition for `has_null_key`. `quote` gives the name of a column in SQL.
+    pub fn null_condition(&self, quote: fn(&str) -> String) -> String {
+        let mut tests = vec!["TRUE".to_owned()];
+        tests.extend(self.nullable_key().map(|column| format!("{} IS NOT NULL", quote(&column.name))));
+        format!("{}({})", if self.has_null_key { "NOT " } else { "" }, tests.join(" AND "))
+    }
+
+    fn nullable_key(&self) -> impl Iterator<Item = &Column> {
+        let key = self.key.iter().filter_map(|index| self.table.columns.get(*index));
+        key.filter(|column| column.schema.is_optional())
+    }
+
+    /// The next chunk of the range. It has a `last_key` only if another chunk follows. The next chunk starts after that
+    /// key, so this one has all rows that share it. The last chunk also has the rows with a null in their key.
+    pub(super) async fn read(self, database: &mut impl Chunks) -> Result<Chunk> {
+        let primary = self.table.primary_key_indexes();
+        let is_unique = !primary.is_empty() && primary.iter().all(|index| self.key.contains(index));
+        let mut chunk = if is_unique {
+            let mut chunk = database.rows(&self).await?;
+            if chunk.rows.len() < self.limit {
+                chunk.last_key = None;
+            }
+            chunk
+        } else {
+            let last_key = database.key_at_limit(&self).await?;
+            let rows =
+                ChunkQuery { until: last_key.as_deref().or(self.until), ..self }.read_all(database).await?;
+            Chunk { rows, last_key }
+        };
+        if chunk.last_key.is_none() {
+            chunk.rows.extend(self.read_null_keys(database).await?);
+        }
+        Ok(chunk)
+    }
+
+    pub(super) fn may_have_null_keys(&self) -> bool {
+        self.nullable_key().next().is_some()
+    }
+
+    pub(super) async fn read_null_keys(self, database: &mut impl Chunks) -> Result<Vec<Row>> {
+        if !self.may_have_null_keys() {
+            return Ok(Vec::new());
+        }
+        ChunkQuery { has_null_key: true, after: None, until: None, ..self }.read_all(database).await
+    }
+
+    async fn read_all(self, database: &mut impl Chunks) -> Result<Vec<Row>> {
+        let limit = self.limit + EXTRA_ROWS_MAX;
+        let rows = database.rows(&ChunkQuery { limit, ..self }).await?.rows;
+        if rows.len() >= limit {
+            return Err(Error::data(format_args!(
+                "More than {EXTRA_ROWS_MAX} rows have the same key, or a null in it. Send the signal with a unique \
+                 surrogate-key, or raise incremental.snapshot.chunk.size."
+            )));
+        }
+        Ok(rows)
+    }
 }
 
 /// The answer to a [`ChunkQuery`].
@@ -45,6 +115,9 @@ pub trait Chunks {
 
     /// The greatest key of the rows that meet the condition.
     async fn greatest_key(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>>;
+
+    /// The key of the range's row number `limit`, counted from 1, if the range has that many rows.
+    async fn key_at_limit(&mut self, query: &ChunkQuery<'_>) -> Result<Option<KeyText>>;
 
     /// The first rows of the range.
     async fn rows(&mut self, query: &ChunkQuery<'_>) -> Result<Chunk>;

@@ -9,7 +9,7 @@ use super::progress::{Job, Progress, Range};
 use super::signal::Signal;
 use super::topic::SignalTopic;
 use super::window::Window;
-use super::{ChunkQuery, Chunks};
+use super::{Chunk, ChunkQuery, Chunks};
 use crate::envelope::{new_id, now_ns};
 use crate::logical::zoned_timestamp_text;
 use crate::notification::Notification;
@@ -212,8 +212,8 @@ impl Incremental {
     fn finish_table(&mut self, result: Result<()>) {
         let Some(table) = self.progress.jobs.front().map(|job| job.table.to_string()) else { return };
         let status = match (&result, self.progress.range.take()) {
-            (Ok(()), Some(_)) => "SUCCEEDED",
-            (Ok(()), None) => "EMPTY",
+            (Ok(()), None) if self.rows_read == 0 => "EMPTY",
+            (Ok(()), _) => "SUCCEEDED",
             (Err(_), _) => "SQL_EXCEPTION",
         };
         if result.is_ok() {
@@ -246,21 +246,27 @@ impl Incremental {
             key.iter().map(|index| table.definition().columns[*index].name.clone()).collect();
         let limit = count(&self.settings.config, "incremental.snapshot.chunk.size");
         let condition = job.condition.as_deref();
-        let query =
-            ChunkQuery { table: table.definition(), key: &key, after: None, until: None, condition, limit };
+        let query = ChunkQuery { key: &key, condition, ..ChunkQuery::new(table.definition(), limit) };
         if self.progress.range.as_ref().is_none_or(|range| range.columns != columns) {
             self.progress.range =
                 database.greatest_key(&query).await?.map(|until| Range { columns, after: None, until });
         }
-        let Some(range) = &self.progress.range else { return Ok(None) };
+        if self.progress.range.is_none() && !query.may_have_null_keys() {
+            return Ok(None);
+        }
         let id = new_id();
         self.write_watermark(database, &id, true).await?;
-        let chunk = database
-            .rows(&ChunkQuery { after: range.after.as_deref(), until: Some(&range.until), ..query })
-            .await?;
+        let chunk = match &self.progress.range {
+            Some(range) => {
+                ChunkQuery { after: range.after.as_deref(), until: Some(&range.until), ..query }
+                    .read(database)
+                    .await?
+            }
+            None => Chunk { rows: query.read_null_keys(database).await?, last_key: None },
+        };
         self.write_watermark(database, &id, false).await?;
         self.rows_read += chunk.rows.len();
-        Ok(Some(Window::new(id, table, identity, chunk, limit)))
+        Ok(Some(Window::new(id, table, identity, chunk)))
     }
 
     async fn write_watermark(&self, database: &mut impl Chunks, id: &str, opens: bool) -> Result<()> {
@@ -289,8 +295,7 @@ fn keys(table: &Table, job: &Job) -> Result<(Vec<usize>, Vec<usize>)> {
         Some(name) => table.definition().index_of(name).map(|index| vec![index]),
         None => own.clone(),
     };
-    let order = order.ok_or_else(|| {
-        Error::data("It needs a primary key, or a surrogate-key that names a unique column.")
-    })?;
+    let order = order
+        .ok_or_else(|| Error::data("It needs a primary key, or a surrogate-key that names a column."))?;
     Ok((order.clone(), own.unwrap_or(order)))
 }

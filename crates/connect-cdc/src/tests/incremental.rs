@@ -67,6 +67,10 @@ impl Chunks for Database {
         self.pass_time().map(|()| self.rows.keys().last().map(|id| vec![id.to_string()]))
     }
 
+    async fn key_at_limit(&mut self, _: &ChunkQuery<'_>) -> Result<Option<KeyText>> {
+        unreachable!("the table's key is unique")
+    }
+
     async fn rows(&mut self, query: &ChunkQuery<'_>) -> Result<Chunk> {
         let [after, until] =
             [query.after, query.until].map(|key| key.map_or(-1, |key| key[0].parse().unwrap()));
