@@ -20,14 +20,11 @@ pub(crate) struct Heartbeats {
 impl Heartbeats {
     pub fn new(settings: &Settings) -> Heartbeats {
         let config = &settings.config;
-        let start =
-            text(config, "heartbeat.topics.prefix").unwrap_or(config.string("topic.heartbeat.prefix"));
-        let usual_topic = [start, &settings.prefix].join(config.string("topic.delimiter"));
         let key = settings.common_struct("ServerNameKey").field("serverName", Type::String).build();
         Heartbeats {
             interval: millis(config, "heartbeat.interval.ms"),
             last: None,
-            topic: text(config, "topic.heartbeat.name").unwrap_or(&usual_topic).into(),
+            topic: topic(settings).into(),
             key: Struct::from_values(key, vec![settings.prefix.clone().into()]),
             value: settings.common_struct("Heartbeat").field("ts_ms", Type::Int64).build(),
         }
@@ -42,4 +39,11 @@ impl Heartbeats {
         let value = Struct::from_values(self.value.clone(), vec![(now_ns() / 1_000_000).into()]);
         Some(Record::new(self.topic.clone(), value).with_key(self.key.clone()))
     }
+}
+
+pub(crate) fn topic(settings: &Settings) -> String {
+    let config = &settings.config;
+    let start = text(config, "heartbeat.topics.prefix").unwrap_or(config.string("topic.heartbeat.prefix"));
+    let usual_topic = [start, &settings.prefix].join(config.string("topic.delimiter"));
+    text(config, "topic.heartbeat.name").map_or(usual_topic, str::to_owned)
 }

@@ -3,6 +3,7 @@
 //! A source reads its database, describes each table as a [`Table`], and gives each row change to the [`Emitter`]. This
 //! crate never talks to a database: for incremental snapshots the source implements [`Chunks`].
 
+mod collisions;
 mod columns;
 mod emitter;
 mod envelope;

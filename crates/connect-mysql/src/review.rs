@@ -139,6 +139,7 @@ pub async fn findings(
     let variables = server.pairs(VARIABLES).await?;
     let mut findings = vec![
         ("filters", settings.shared.unmatched_filters(tables)),
+        ("shared topics", settings.shared.shared_topics(tables)),
         ("driver parameters", ignored_parameters(settings)),
         ("encryption", dropped_tls(server, settings, &variables).await?),
     ];

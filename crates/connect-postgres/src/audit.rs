@@ -35,6 +35,7 @@ pub async fn run(database: &mut Database, moment: Moment) -> Result<Findings> {
     let mut findings = vec![("filters", setup.shared.unmatched_filters(&ids))];
     let via_root = publication::is_via_root(database).await?;
     let tables = publication::readable(tables, via_root);
+    findings.push(("shared_topics", setup.shared.shared_topics(tables.iter().map(|table| &table.id))));
     findings.push(("column_patterns", unmatched_columns(database, &tables).await?));
     if plan.read_rows {
         findings.push(("row_security", hidden_rows(database, &tables).await?));

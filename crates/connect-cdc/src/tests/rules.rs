@@ -135,3 +135,37 @@ fn patterns_for_columns_and_snapshots_that_match_nothing_are_named() {
         assert!(text.contains(expected) && !text.contains("pepper"), "{text}");
     }
 }
+
+#[test]
+fn tables_that_share_a_topic_are_named() {
+    let check = |pairs: &[(&str, &str)], names: [&str; 2], expected: &str| {
+        let tables = names.map(|name| TableId::parse(name).unwrap());
+        let warning = settings(pairs).shared_topics(&tables).unwrap_or_default();
+        assert!(
+            warning.contains(expected) && warning.is_empty() == expected.is_empty(),
+            "{names:?}: {warning}"
+        );
+    };
+    let unicode = [("topic.naming.strategy", "io.debezium.schema.DefaultUnicodeTopicNamingStrategy")];
+    check(&[], ["s.a", "s.A"], "");
+    check(&[], ["s.да", "s.не"], "s.да and s.не share the topic p.s.__.");
+    check(&unicode, ["s.да", "s.не"], "");
+    check(&[("table.exclude.list", "s.не")], ["s.да", "s.не"], "");
+    check(&[], ["a_b.c", "a.b_c"], "Kafka allows only one");
+    check(&[], ["`a.b`.c", "a.`b.c`"], "share the topic p.a.b.c.");
+    check(&[("topic.prefix", &"p".repeat(245))], ["s.a1", "s.a2"], "share the topic");
+    let heartbeats = [("topic.heartbeat.name", "p.s.a"), ("heartbeat.interval.ms", "1")];
+    check(&heartbeats, ["s.a", "s.b"], "the heartbeats and s.a");
+    check(&heartbeats[..1], ["s.a", "s.b"], "");
+    check(
+        &[("provide.transaction.metadata", "true"), ("topic.transaction", "s.b")],
+        ["s.a", "s.b"],
+        "metadata and s.b",
+    );
+    let subjects = [
+        ("schema.name.adjustment.mode", "avro"),
+        ("value.converter.value.subject.name.strategy", "x.RecordNameStrategy"),
+    ];
+    check(&subjects, ["s.a-b", "s.a_b"], "names of their schemas");
+    check(&subjects[..1], ["s.a-b", "s.a_b"], "");
+}
