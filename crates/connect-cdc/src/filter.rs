@@ -36,6 +36,14 @@ impl Patterns {
         self.0.iter().any(|(pattern, _)| pattern.matches(name).unwrap_or(true))
     }
 
+    /// Whether a pattern matches that could also match any number of other names.
+    pub fn matches_by_wildcard(&self, name: &str) -> bool {
+        let has_wildcard = |text: &str| {
+            text.contains(['*', '+', '?', '[', '{']) || text.contains(r"\d") || text.contains(r"\w")
+        };
+        self.0.iter().any(|(pattern, text)| has_wildcard(text) && pattern.matches(name).unwrap_or(false))
+    }
+
     /// The entries that match none of these names.
     pub fn unmatched(&self, names: &[String]) -> Vec<&str> {
         let is_used = |pattern: &Regex| names.iter().any(|name| pattern.matches(name).unwrap_or(false));

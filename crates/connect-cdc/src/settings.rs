@@ -119,6 +119,20 @@ impl Settings {
         !is_built_in && self.namespaces.allows(namespace)
     }
 
+    /// Whether the filters may capture tables of the namespace beside the `visible` ones, and
+    /// [`Settings::unmatched_filters`] would not miss them.
+    pub fn may_capture_more(&self, namespace: &str, visible: &[TableId]) -> bool {
+        let list = &self.tables.include;
+        let has_wildcard =
+            |table: &TableId| table.namespace == namespace && list.matches_by_wildcard(&table.to_string());
+        self.captures_namespace(namespace) && (list.is_empty() || visible.iter().any(has_wildcard))
+    }
+
+    /// The entries of the namespaces' include list that match none of these names.
+    pub fn unmatched_namespaces(&self, names: &[String]) -> Vec<&str> {
+        self.namespaces.include.unmatched(names)
+    }
+
     /// Whether the column filters allow the column.
     pub fn includes_column(&self, table: &TableId, column: &str) -> bool {
         self.columns.includes(table, &crate::Column::new(column, Type::String))

@@ -8,10 +8,10 @@ use connect_cdc::Family;
 
 use crate::keys;
 use crate::position::Position;
-use crate::review;
 use crate::server::Server;
 use crate::settings::SourceSettings;
 use crate::task::Task;
+use crate::{privileges, review};
 
 /// `io.debezium.connector.mysql.MySqlConnector`
 pub type MySqlSource = BinlogSource<false>;
@@ -81,6 +81,7 @@ async fn warnings(config: &Config) -> Result<Vec<String>> {
     let mut tables = server.tables().await?;
     let findings = review::findings(&mut server, &settings, &facts, &tables).await?;
     let mut warnings: Vec<String> = findings.into_iter().filter_map(|(_, message)| message).collect();
+    warnings.extend(privileges::hidden_tables(&mut server, &settings.shared, &tables).await?);
     if settings.shared.names_columns() {
         tables.retain(|id| settings.shared.captures(id));
         let columns = server.columns(&tables).await?;

@@ -17,6 +17,7 @@ mod history;
 mod keys;
 mod labels;
 mod position;
+mod privileges;
 mod review;
 mod schema_changes;
 mod server;

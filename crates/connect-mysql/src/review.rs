@@ -11,10 +11,10 @@ use connect_db_connections::mysql::SslMode;
 use tokio::time::Instant;
 
 use crate::catalog::{Catalog, Table};
-use crate::continuity;
 use crate::gtids::Gtids;
 use crate::server::{Facts, Server};
 use crate::settings::SourceSettings;
+use crate::{continuity, privileges};
 
 /// A server can become a replica at any time.
 const INTERVAL: Duration = Duration::from_secs(60);
@@ -34,6 +34,8 @@ pub struct Review {
     cascades: BTreeMap<TableId, (Rc<Table>, bool)>,
     /// The transactions before the offset, while the server lacks some.
     lacked: Option<Gtids>,
+    /// A later grant does not bring the missed rows, and each check leaves a denial in the audit log.
+    has_checked_privileges: bool,
 }
 
 impl Review {
@@ -77,6 +79,11 @@ impl Review {
         let tables: Vec<TableId> = catalog.tables().map(|table| table.id.clone()).collect();
         for (key, message) in findings(server, settings, facts, &tables).await? {
             settings.shared.set_warning(key, message);
+        }
+        if !self.has_checked_privileges {
+            let warning = privileges::hidden_tables(server, &settings.shared, &tables).await?;
+            settings.shared.set_warning("hidden tables", warning);
+            self.has_checked_privileges = true;
         }
         let columns = catalog
             .tables()

@@ -62,7 +62,12 @@ impl Reader {
             _ if !capture.settings.shared.captures(id) => None,
             Some(declared) if declared.is_sequence => None,
             Some(declared) => Some(capture.captured(id, declared).await?),
-            None => return Err(Error::data(format!("the definition of {id} is unknown. {ADVICE}"))),
+            None => {
+                return Err(Error::data(format!(
+                    "the definition of {id} is unknown. If the snapshot could not see the table, grant SELECT on it \
+                     and take a new snapshot. {ADVICE}"
+                )));
+            }
         };
         Ok(self.captured.entry(id.clone()).or_insert(captured).clone())
     }
