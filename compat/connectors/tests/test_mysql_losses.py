@@ -53,11 +53,12 @@ def test_nulls_stay_null(source):
     assert "five.a" in warning and "of each sink" in warning and "read the rows again" in warning
 
 
-def test_a_zero_date_that_becomes_1970_is_a_warning(source):
+def test_zero_dates_are_counted(source):
     source.sql("alter table t add optional date, add required datetime not null")
     source.start()
     source.sql("set sql_mode = ''; insert into t values (1, '0000-00-00', '1970-01-01')")
-    assert source.rows("t", 1) == [{"id": 1, "optional": None, "required": 0}] and source.warnings() == []
+    assert source.rows("t", 1) == [{"id": 1, "optional": None, "required": 0}]
+    assert [source.warning("t.optional has the zero date, which is null")] == source.warnings()
     source.sql("set sql_mode = ''; insert into t values (2, null, '0000-00-00')")
     assert source.rows("t", 2)[1]["required"] == 0
     assert "read the rows again" in source.warning("t.required has the zero date")

@@ -242,7 +242,7 @@ def test_inexact_values_and_a_skipped_truncate_are_warnings(shop):
     shop.values("t", 1)
     assert warnings(shop) == ""
     shop.sql("alter table t add r int4multirange; insert into t values (2, '{{1},{2}}', '01', '1 month'); truncate t")
-    for words in ["several dimensions", "how many zeros", "with months", "such as r of public.t", "was truncated"]:
+    for words in ["several dimensions", "how many zeros", "with months", "t.r has an unknown type", "was truncated"]:
         shop.worker.warning(shop.name, words)
     shop.worker.warning(shop.name, "to keep them. That does not correct the records that are written")
 

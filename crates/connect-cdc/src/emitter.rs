@@ -75,7 +75,7 @@ impl Emitter {
     pub fn change(&mut self, table: &Table, change: Change, place: Place) -> Result<()> {
         let ends_window = self.incremental.on_change(table, &change);
         if let Change::Create(row) | Change::Read(row, _) | Change::Update { after: row, .. } = &change {
-            table.warn_of_replaced_null(row, &self.settings);
+            table.note_losses(row, &self.settings);
         }
         let snapshot = if let Change::Read(_, snapshot) = change { snapshot } else { Snapshot::False };
         let source = self.envelopes.source(table.id(), snapshot, &place);
@@ -193,6 +193,7 @@ impl Emitter {
     /// Hands out the collected records.
     pub fn take(&mut self) -> Vec<SourceRecord> {
         self.meters.incremental_tables.set(self.incremental.tables_left() as f64);
+        self.settings.losses.report(&self.settings.health());
         std::mem::take(&mut self.outbox.records)
     }
 
@@ -234,7 +235,7 @@ impl Emitter {
             let place = Place { time_us: now_ns() / 1000, ..place.clone() };
             let source = self.envelopes.source(table.id(), Snapshot::Incremental, &place);
             for row in rows {
-                table.warn_of_replaced_null(&row, &self.settings);
+                table.note_losses(&row, &self.settings);
                 let (key, after) = (table.key(&row), table.value(row, &self.settings.modes));
                 let event =
                     Event { operation: Operation::Read, before: Value::Null, after, source: source.clone() };
@@ -258,6 +259,9 @@ impl Emitter {
         let operation = event.operation;
         let is_unchanged = || operation == Operation::Update && event.before == event.after;
         if self.settings.skips(operation) || self.settings.skips_unchanged && is_unchanged() {
+            if operation == Operation::Truncate {
+                self.count_skipped_truncate(table.id());
+            }
             return self.meters.skipped.add(1.0);
         }
         self.meters.count(operation);
@@ -272,6 +276,19 @@ impl Emitter {
         if let Some(key) = tombstone {
             self.outbox.add(record(key, Data::NULL));
         }
+    }
+
+    /// Debezium's default skips truncates, which few users know.
+    fn count_skipped_truncate(&self, table: &TableId) {
+        if self.settings.signal_table.as_ref() == Some(table) {
+            return;
+        }
+        let description = format!(
+            "The table {table} was truncated, and its topic has no record of that, so sinks keep its rows. Set \
+             skipped.operations=none to get such records. The topic then needs a single partition, or the JDBC sink \
+             refuses them."
+        );
+        self.settings.health().count_loss(&format!("truncate of {table}"), 1, description);
     }
 
     fn notify(&mut self, notifications: impl IntoIterator<Item = Notification>) {

@@ -9,7 +9,7 @@ use connect_api::{Config, Error, Health, Result, SchemaBuilder, SourcePartition,
 use crate::columns::ColumnRules;
 use crate::filter::Filter;
 use crate::names::{self, Adjustment};
-use crate::{Modes, Operation, SnapshotSettings, TableId, listing, logical};
+use crate::{Losses, Modes, Operation, SnapshotSettings, TableId, listing, logical};
 
 /// The kind of database. MariaDB counts as MySQL.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,6 +48,8 @@ pub struct Settings {
     pub snapshot: SnapshotSettings,
     /// The table of signals and watermarks.
     pub signal_table: Option<TableId>,
+    /// The values that records do not hold exactly.
+    pub losses: Losses,
     pub(crate) family: Family,
     pub(crate) columns: ColumnRules,
     pub(crate) field_names: Adjustment,
@@ -84,6 +86,7 @@ impl Settings {
             heartbeat_query: text(config, "heartbeat.action.query").map(str::to_owned),
             snapshot: SnapshotSettings::new(config)?,
             signal_table: signal_table.transpose()?,
+            losses: Losses::default(),
             family,
             columns: ColumnRules::new(config)?,
             field_names: Adjustment::named(&choice(config, "field.name.adjustment.mode")),
@@ -223,7 +226,8 @@ impl Settings {
         }
     }
 
-    pub(crate) fn health(&self) -> Health {
+    /// The status of the task.
+    pub fn health(&self) -> Health {
         self.health.get().cloned().unwrap_or_default()
     }
 
@@ -250,12 +254,17 @@ impl Settings {
 
     /// Handles an event that cannot be read. `Ok` means that the source skips it.
     pub fn on_bad_event(&self, error: Error) -> Result<()> {
-        match &*choice(&self.config, "event.processing.failure.handling.mode") {
-            "fail" => return Err(error),
-            "warn" => self.warn("skipped event", format_args!("An event is skipped: {error}")),
-            _ => tracing::debug!("An event is skipped: {error}"),
+        if choice(&self.config, "event.processing.failure.handling.mode") == "fail" {
+            return Err(error);
         }
+        self.count_skipped_event(&error);
         Ok(())
+    }
+
+    /// Counts an event that the source skips because of this error.
+    pub fn count_skipped_event(&self, error: &Error) {
+        let cause = error.message().trim_end_matches('.');
+        self.health().count_loss("skipped event", 1, format_args!("An event is skipped: {cause}."));
     }
 
     /// The name after `schema.name.adjustment.mode`.

@@ -8,7 +8,13 @@ use connect_api::{
 };
 
 use crate::columns::Edit;
-use crate::{Modes, READ_AGAIN, Settings, TableId, logical};
+use crate::{Loss, Modes, READ_AGAIN, Settings, TableId, logical};
+
+const NULL_KEY: Loss = Loss {
+    effect: "is null in the unique key that stands in for a primary key, so different rows can have the same record key.",
+    remedy: Some("Add a primary key, or set message.key.columns."),
+};
+const TRUNCATED: Loss = Loss { effect: "has a value that column.truncate.to.N.chars cuts.", remedy: None };
 
 /// One value for each column of a [`TableDefinition`].
 pub type Row = Vec<Value>;
@@ -91,6 +97,8 @@ pub struct Table {
     /// The columns in which a converter may replace a null with the default.
     defaulted: Vec<usize>,
     has_warned_of_null: AtomicBool,
+    /// The columns of the key that may be null, unless the user has chosen them.
+    nullable_key: Vec<usize>,
     /// It depends on the source's layout, so the emitter makes it for the first record.
     pub(crate) envelope: OnceLock<Schema>,
 }
@@ -123,7 +131,12 @@ impl Table {
             let schema = &definition.columns[*index].schema;
             schema.is_optional() && schema.default_value().is_some() && !settings.keeps_nulls()
         };
+        let is_nullable = |index: &usize| {
+            let column = &definition.columns[*index];
+            column.schema.is_optional() && !rules.is_custom_key(id, &column.name)
+        };
         Ok(Table {
+            nullable_key: key.iter().copied().filter(is_nullable).collect(),
             defaulted: included.iter().copied().filter(is_defaulted).collect(),
             has_warned_of_null: AtomicBool::new(false),
             is_needed: (0..definition.columns.len()).map(is_needed).collect(),
@@ -155,8 +168,29 @@ impl Table {
         self.is_needed.get(column).copied().unwrap_or(false)
     }
 
+    /// Tells the status what the record of a new or changed row loses.
+    pub(crate) fn note_losses(&self, row: &Row, settings: &Settings) {
+        let count =
+            |index: usize, loss| settings.losses.count(self.id(), &self.definition.columns[index].name, loss);
+        if let Some(index) =
+            self.nullable_key.iter().find(|index| row.get(**index).is_some_and(Value::is_null))
+        {
+            count(*index, NULL_KEY);
+        }
+        for Origin { column, edits, .. } in &self.value.origins {
+            if let [edit @ Edit::Truncate(_)] = &edits[..]
+                && let Some(value) = row.get(*column)
+                && edit.apply(value.clone()) != *value
+                && !settings.modes.is_unavailable(&self.definition.columns[*column].schema, value)
+            {
+                count(*column, TRUNCATED);
+            }
+        }
+        self.warn_of_replaced_null(row, settings);
+    }
+
     /// Kafka's converters write a field's default in place of a null, unless they are told not to.
-    pub(crate) fn warn_of_replaced_null(&self, row: &Row, settings: &Settings) {
+    fn warn_of_replaced_null(&self, row: &Row, settings: &Settings) {
         if self.has_warned_of_null.load(Ordering::Relaxed) {
             return;
         }

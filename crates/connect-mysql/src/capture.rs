@@ -182,7 +182,11 @@ impl Capture {
                 format!("cannot follow the DDL at {at}: {error}. Take a new snapshot, or set {KEY}=true");
             return Err(Error::failed(message).permanent());
         }
-        self.settings.shared.warn("skipped DDL", format_args!("The DDL at {at} is skipped: {error}"));
+        self.settings.shared.health().count_loss(
+            "skipped DDL",
+            1,
+            format_args!("The DDL at {at} is skipped: {error}."),
+        );
         Ok(())
     }
 

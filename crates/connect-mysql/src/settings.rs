@@ -70,11 +70,6 @@ impl SourceSettings {
         })
     }
 
-    /// Whether the user has chosen this key's value, and so knows what it does.
-    pub fn is_set(&self, key: &str) -> bool {
-        self.config.originals().contains_key(key)
-    }
-
     pub fn filters_sources(&self) -> bool {
         !self.gtid_includes.is_empty() || !self.gtid_excludes.is_empty()
     }
@@ -111,15 +106,10 @@ impl SourceSettings {
     }
 
     fn follow(&self, key: &str, error: Error) -> Result<()> {
-        match self.config.string(key).to_ascii_lowercase().as_str() {
-            "fail" => {
-                return Err(
-                    Error::failed(format!("{error}. To skip such events, set {key}=warn")).permanent()
-                );
-            }
-            "warn" => self.shared.warn("skipped event", format_args!("An event is skipped: {error}")),
-            _ => tracing::debug!("an event is skipped: {error}"),
+        if self.config.string(key).eq_ignore_ascii_case("fail") {
+            return Err(Error::failed(format!("{error}. To skip such events, set {key}=warn")).permanent());
         }
+        self.shared.count_skipped_event(&error);
         Ok(())
     }
 }

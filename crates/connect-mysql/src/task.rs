@@ -185,7 +185,7 @@ impl Task {
         let message = format!(
             "The task takes a new snapshot, and deleted rows get no delete record. The cause: {reason}"
         );
-        settings.shared.warn("gap", message);
+        settings.shared.health().report_gap("gap", message);
         let facts = self.capture.server.facts(&settings).await?;
         self.snapshot(&facts, plan).await
     }
@@ -281,6 +281,6 @@ impl Task {
             "The task cannot read the binlog from its earlier position up to the new snapshot, so {effect}. The cause: \
              {error}"
         );
-        self.capture.settings.shared.warn("gap", message);
+        self.capture.settings.shared.health().report_gap("gap", message);
     }
 }

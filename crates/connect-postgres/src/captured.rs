@@ -1,12 +1,17 @@
 //! A captured table with one set of columns, and the conversion of its rows.
 
 use connect_api::{Error, Result, Schema, Value};
-use connect_cdc::{Column, READ_AGAIN, Row, Table, TableDefinition};
+use connect_cdc::{Column, Loss, Row, Table, TableDefinition};
 
 use crate::catalog::{Attribute, Description};
 use crate::pgoutput::Cell;
 use crate::setup::Setup;
 use crate::types::Kind;
+
+const UNKNOWN_TYPE: Loss = Loss {
+    effect: "has an unknown type, so records leave it out. To accept this, use column.exclude.list.",
+    remedy: Some("Set include.unknown.datatypes=true to get its text."),
+};
 
 /// A column that has a field.
 struct Field {
@@ -16,8 +21,6 @@ struct Field {
     schema: Schema,
     /// False if the filters leave the column out.
     is_needed: bool,
-    /// Whether a warning has said that the field cannot hold a value exactly.
-    has_warned: std::cell::Cell<bool>,
 }
 
 pub struct Captured {
@@ -29,14 +32,15 @@ pub struct Captured {
     pub record_key: Vec<usize>,
     /// Whether the records' key is unique only at the end of a statement or a transaction.
     pub has_deferrable_key: bool,
-    /// Whether a warning has said that a large value is missing.
-    pub has_warned: std::cell::Cell<bool>,
+    /// The places of the included columns that have no field, because their types are unknown.
+    unknown: Vec<usize>,
     fields: Vec<Field>,
 }
 
 impl Captured {
     pub fn new(setup: &Setup, description: Description) -> Result<Captured> {
         let (mut fields, mut columns) = (Vec::new(), Vec::new());
+        let mut unknown = Vec::new();
         for (index, attribute) in description.attributes.iter().enumerate() {
             let kind = description.types.kind(attribute.type_oid, attribute.modifier);
             // Without a part of their key, different rows would replace each other in a compacted topic.
@@ -44,15 +48,10 @@ impl Captured {
             {
                 let column = column(setup, &description, attribute, &kind);
                 let schema = column.schema.clone();
-                fields.push(Field { index, kind, schema, is_needed: true, has_warned: false.into() });
+                fields.push(Field { index, kind, schema, is_needed: true });
                 columns.push(column);
             } else if setup.shared.includes_column(&description.id, &attribute.name) {
-                let warning = format!(
-                    "Columns of unknown types are left out, such as {} of {}. Set include.unknown.datatypes=true to \
-                     get their text. {READ_AGAIN} To accept this, name them in column.exclude.list.",
-                    attribute.name, description.id
-                );
-                setup.health.warn("unknown_type", warning);
+                unknown.push(index);
             }
         }
         let definition =
@@ -78,15 +77,7 @@ impl Captured {
         let has_deferrable_key = description.is_key_deferrable
             && !description.key.is_empty()
             && description.key.iter().all(is_in_record_key);
-        Ok(Captured {
-            description,
-            table,
-            key,
-            record_key,
-            has_deferrable_key,
-            has_warned: false.into(),
-            fields,
-        })
+        Ok(Captured { description, table, key, record_key, has_deferrable_key, unknown, fields })
     }
 
     /// The places of the columns that records need.
@@ -95,18 +86,18 @@ impl Captured {
     }
 
     pub fn row(&self, setup: &Setup, tuple: &[Cell]) -> Result<Row> {
+        // A snapshot does not select these columns, so a null in the tuple tells nothing.
+        for attribute in self.unknown.iter().filter_map(|index| self.description.attributes.get(*index)) {
+            setup.shared.losses.count(&self.description.id, &attribute.name, UNKNOWN_TYPE);
+        }
         let value =
             |(field, column): (&Field, &Column)| match tuple.get(field.index).filter(|_| field.is_needed) {
                 None | Some(Cell::Null) => Ok(Value::Null),
                 Some(Cell::Unchanged) => Ok(setup.mapping.modes.unavailable(&field.schema)),
                 Some(Cell::Text(text)) => {
                     let place = || format!("The column {} of {}", column.name, self.description.id);
-                    if !field.has_warned.get()
-                        && let Some((loss, remedy)) = setup.mapping.loss(&field.kind, text)
-                    {
-                        field.has_warned.set(true);
-                        let remedy = remedy.map(|text| format!(" {text} {READ_AGAIN}")).unwrap_or_default();
-                        setup.health.warn(loss, format_args!("{} {loss}{remedy}", place()));
+                    if let Some(loss) = setup.mapping.loss(&field.kind, text) {
+                        setup.shared.losses.count(&self.description.id, &column.name, loss);
                     }
                     setup
                         .mapping

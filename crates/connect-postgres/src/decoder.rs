@@ -92,7 +92,6 @@ impl Decoder {
                     self.transaction()?.count(lsn);
                     let Some(table) = self.table(oid, None, database).await? else { continue };
                     if let Some(place) = self.transaction()?.place(feed) {
-                        warn_if_skipped(&self.setup, &table);
                         feed.emitter.change(&table.table, Change::Truncate, place)?;
                     }
                 }
@@ -238,18 +237,6 @@ impl Transaction {
         }
         (feed.position.partial, feed.position.time_us) = (Some(self.event), self.time_us);
         Some(feed.place(&Source { lsn, time_us: self.time_us, xid: Some(xid), origin: self.origin.as_ref() }))
-    }
-}
-
-/// Debezium's default skips truncates, which few users know.
-fn warn_if_skipped(setup: &Setup, truncated: &Captured) {
-    if !setup.config.is_set("skipped.operations") {
-        let warning = format!(
-            "The table {} was truncated, and its topic has no record of that, so sinks keep its rows. Set \
-             skipped.operations=none to get such records, or skipped.operations=t to accept this.",
-            truncated.description.id
-        );
-        setup.health.warn("truncate", warning);
     }
 }
 

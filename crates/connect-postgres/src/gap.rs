@@ -49,7 +49,7 @@ pub fn check(
         (Some(_), Some(reason)) if !setup.trusts_slot() => return Err(lasting(gap(&reason, TRUST_SLOT))),
         (Some(slot), Some(reason)) => {
             let message = format!("{reason} The task continues from the slot, at {}.", slot.confirmed);
-            setup.health.warn("gap", message);
+            setup.health.report_gap("gap", message);
             position.commit = slot.confirmed;
             position.partial = None;
             position.snapshot = position.snapshot.as_ref().map(|_| Progress::new(slot.confirmed));
@@ -63,7 +63,7 @@ pub fn check(
             if !setup.trusts_slot() {
                 return Err(gap(&reason, TRUST_SLOT).permanent());
             }
-            setup.health.warn("gap", format_args!("{reason} The task continues from the slot."));
+            setup.health.report_gap("gap", format_args!("{reason} The task continues from the slot."));
         }
         (Some(_), None) => {}
     }

@@ -167,7 +167,7 @@ fn plan(
     if slot.is_none() && setup.config.boolean("slot.drop.on.stop") {
         setup
             .health
-            .warn("gap", "slot.drop.on.stop has dropped the slot. The changes since then are missing.");
+            .report_gap("gap", "slot.drop.on.stop has dropped the slot. The changes since then are missing.");
         return Ok(plan);
     }
     plan_after(setup, gap)
@@ -181,7 +181,7 @@ fn plan_after(setup: &Setup, gap: Error) -> Result<Plan> {
          in the gap, or lost in a failover, are still in the topics.",
         setup.slot
     );
-    setup.health.warn("gap", warning);
+    setup.health.report_gap("gap", warning);
     Ok(plan)
 }
 

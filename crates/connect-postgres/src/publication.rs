@@ -92,7 +92,7 @@ pub async fn prepare(database: &mut Database, has_slot: bool, resumes: bool) -> 
              without it. If there were any, take a new snapshot.",
             setup.publication
         );
-        setup.health.warn("new_publication", warning);
+        setup.health.report_gap("new_publication", warning);
     }
     Ok(existing.is_none())
 }

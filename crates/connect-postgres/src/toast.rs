@@ -4,13 +4,19 @@
 //! The table may already have a newer value. The change that wrote it follows in the log, so a sink ends with the same row.
 
 use connect_api::{Error, Result};
-use connect_cdc::READ_AGAIN;
+use connect_cdc::Loss;
 use connect_db_connections::postgres;
 
 use crate::captured::Captured;
 use crate::database::Database;
 use crate::pgoutput::{Cell, RowChange};
 use crate::{row_security, scan};
+
+const MISSING: Loss = Loss {
+    effect: "lacks an unchanged large value in an update, and the table does not give it: the row or the column is \
+             gone, or the user cannot read it.",
+    remedy: Some("With REPLICA IDENTITY FULL, the log has all values."),
+};
 
 /// Fills in such values of the new row of an update in the transaction `xid`.
 pub async fn fetch(
@@ -52,14 +58,8 @@ pub async fn fetch(
                 .await?;
         }
     }
-    if !table.has_warned.replace(true) {
-        let warning = format!(
-            "An update of {} lacks an unchanged large value, and the table does not give it: the row or the \
-             column is gone, or the user cannot read it. With REPLICA IDENTITY FULL, the log has all values. \
-             {READ_AGAIN}",
-            table.description.id
-        );
-        setup.health.warn("large_value", warning);
+    for attribute in missing.iter().filter_map(|index| table.description.attributes.get(*index)) {
+        setup.shared.losses.count(&table.description.id, &attribute.name, MISSING);
     }
     Ok(())
 }

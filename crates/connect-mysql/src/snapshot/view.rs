@@ -28,7 +28,7 @@ impl View {
         if server.rows_if_allowed::<1>("XA RECOVER").await?.is_some_and(|prepared| !prepared.is_empty()) {
             let message = "XA transactions were prepared when the snapshot began. If they commit, their changes get no \
                            records. Take an incremental snapshot of the tables that they write to";
-            settings.shared.warn("prepared transactions", message);
+            settings.shared.health().report_gap("prepared transactions", message);
         }
         Ok(View { server, position: Position { is_in_snapshot: true, ..position }, lock })
     }

@@ -1,7 +1,7 @@
 //! Handles the statements in the binlog: the bounds of transactions, and DDL.
 
 use connect_api::{Error, Result};
-use connect_cdc::{Change, Operation, Snapshot, TableId};
+use connect_cdc::{Change, Snapshot, TableId};
 
 use super::Reader;
 use crate::binlog::Query;
@@ -100,7 +100,7 @@ impl Reader {
                      records. Set that variable in all sessions",
                     self.cursor.position
                 );
-                capture.settings.shared.warn("statement", message);
+                capture.settings.shared.health().report_gap("statement", message);
                 Ok(())
             }
             Ok(statement) => self.on_ddl(&statement, sql, session, capture).await,
@@ -114,14 +114,6 @@ impl Reader {
             return Ok(());
         };
         let Some(table) = self.captured(&id, capture).await? else { return Ok(()) };
-        let settings = &capture.settings;
-        if settings.shared.skips(Operation::Truncate) && !settings.is_set("skipped.operations") {
-            let message = format!(
-                "TRUNCATE has emptied {id}, and by default that gets no record. Set skipped.operations=none, or accept \
-                 this with skipped.operations=t"
-            );
-            settings.shared.warn("truncation", message);
-        }
         capture.emitter.change(
             &table.table,
             Change::Truncate,

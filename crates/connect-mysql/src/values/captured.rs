@@ -3,9 +3,8 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result, Value};
-use connect_cdc::{TableDefinition, TableId};
+use connect_cdc::{Settings, TableDefinition, TableId};
 
-use super::caveats::Caveats;
 use super::defaults::default_cell;
 use super::{Cell, Charset, Charsets, Conversion};
 use crate::catalog::{Column, Kind, Table};
@@ -19,7 +18,7 @@ pub struct Captured {
     pub table: connect_cdc::Table,
     charsets: Vec<Charset>,
     conversion: Conversion,
-    caveats: Caveats,
+    settings: Rc<Settings>,
 }
 
 impl Captured {
@@ -47,7 +46,7 @@ impl Captured {
         }
         let definition = TableDefinition { id: id.clone(), columns, primary_key: declared.key().to_vec() };
         let table = connect_cdc::Table::new(&settings.shared, definition)?;
-        Ok(Captured { declared, table, charsets, conversion, caveats: Caveats::new(settings) })
+        Ok(Captured { declared, table, charsets, conversion, settings: settings.shared.clone() })
     }
 
     /// Takes one cell for each column, and ignores any more.
@@ -57,7 +56,9 @@ impl Captured {
         let mut row = Vec::with_capacity(described.len());
         for ((index, ((column, described), charset)), cell) in columns.zip(cells) {
             let cell = if self.table.needs(index) { cell } else { Cell::Null };
-            self.caveats.check(self.table.id(), column, &cell, self.declared.key());
+            if let Some(loss) = self.conversion.loss(column, &cell) {
+                self.settings.losses.count(self.table.id(), &column.name, loss);
+            }
             let value = self.conversion.value(cell, column, &described.schema, charset);
             row.push(value.map_err(|error| error.context(self.table.id()))?);
         }

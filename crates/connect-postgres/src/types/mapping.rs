@@ -61,37 +61,6 @@ impl Mapping {
         }
     }
 
-    /// What the field's type cannot tell about this value, as the end of a sentence about its column, and the remedy if
-    /// there is one.
-    pub fn loss(&self, kind: &Kind, text: &[u8]) -> Option<(&'static str, Option<&'static str>)> {
-        match kind {
-            Kind::Array(..) if text.starts_with(b"{{") || text.starts_with(b"[") => Some((
-                "has an array with several dimensions or its own bounds. The record has only its items, row by row.",
-                None,
-            )),
-            Kind::Bits(length)
-                if text.len() != *length as usize && !text.starts_with(b"1") && text != b"0" =>
-            {
-                Some((
-                    "has a bit string of varying length. The record does not tell how many zeros it begins with.",
-                    None,
-                ))
-            }
-            Kind::Interval if !self.interval_as_text => {
-                let mut days = text.iter().take_while(|byte| **byte != b'T');
-                days.any(|unit| matches!(unit, b'Y' | b'M')).then_some((
-                    "has an interval with months, which the record counts as 30.4375 days each.",
-                    Some("Set interval.handling.mode=string to keep them."),
-                ))
-            }
-            Kind::Money(scale) if *scale > self.money_digits.into() => Some((
-                "has more digits than money.fraction.digits, so its amounts are rounded.",
-                Some("Raise that key."),
-            )),
-            _ => None,
-        }
-    }
-
     fn parse(&self, kind: &Kind, schema: &Schema, text: &str) -> Result<Value> {
         let value = match kind {
             Kind::Boolean => Some(Value::Boolean(matches!(text, "t" | "true" | "1"))),

@@ -2,6 +2,7 @@
 
 mod defaults;
 mod kind;
+mod losses;
 mod mapping;
 mod shapes;
 mod temporal;
