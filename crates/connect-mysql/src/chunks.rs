@@ -38,7 +38,10 @@ impl ChunkQueries<'_> {
             return Ok(None);
         };
         let is_alike = |(known, now): (&Column, &Column)| {
+            let has_digits = matches!(now.kind, Kind::Time | Kind::DateTime | Kind::Timestamp);
             known.name == now.name
+                && known.is_unsigned == now.is_unsigned
+                && (!has_digits || known.fraction_digits() == now.fraction_digits())
                 && (known.is_optional || !now.is_optional)
                 && (known.kind == now.kind && known.scale == now.scale
                     || matches!(known.kind, Kind::Boolean | Kind::Json))

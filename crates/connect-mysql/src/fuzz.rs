@@ -125,6 +125,28 @@ fn no_event_panics() {
 }
 
 #[test]
+fn row_metadata_reaches_its_columns_and_damage_does_not_panic() {
+    // An INT, a TEXT, an ENUM, another TEXT and another INT.
+    let start = b"\0\0\0\0\0\0\0\0\x01d\0\x01t\0\x05\x03\xfc\xfe\xfc\x03\x04\x02\xf7\x01\x02\0";
+    let columns = |optional: &[u8]| {
+        let (map, _) = parse_events([start, optional].concat(), 23, events(&[1], &[0]).1).unwrap();
+        map.layout().unwrap().columns
+    };
+    each_seed(1000, |random| {
+        let [signs, first, second] = [256, 250, 250].map(|bound| random.below(bound) as u8);
+        let charsets =
+            if random.one_in(2) { vec![3, 2, first, second] } else { vec![2, 3, first, 1, second] };
+        let optional =
+            [&[1, 1, signs][..], &charsets, b"\x04\x0a\x01a\x01b\x01c\x01d\x01e\x06\x04\x02\0\x01x"].concat();
+        let [a, b, c, d, e] = &columns(&optional)[..] else { panic!("columns are missing") };
+        assert_eq!([a.is_unsigned, e.is_unsigned], [0x80, 0x40].map(|bit| Some(signs & bit != 0)));
+        assert_eq!([b.collation, c.collation, d.collation], [Some(first.into()), None, Some(second.into())]);
+        assert_eq!((c.name.as_deref(), c.labels.clone()), (Some("c"), Some(vec!["".into(), "x".into()])));
+        assert_eq!(columns(&mutate(&optional, random)).len(), 5);
+    });
+}
+
+#[test]
 fn times_survive_their_binary_form() {
     each_seed(300, |random| {
         let (size, sign) = (random.below(4) as u32, *pick(&[-1, 1], random));

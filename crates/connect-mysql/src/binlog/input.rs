@@ -45,6 +45,12 @@ impl Input {
         }
     }
 
+    /// Bytes after their packed length.
+    pub fn packed_bytes(&mut self) -> Result<Bytes> {
+        let count = self.packed()?;
+        self.take(count)
+    }
+
     /// Bytes after their length, which has `size` bytes.
     pub fn counted(&mut self, size: u64) -> Result<Bytes> {
         let count = self.little(size)?;

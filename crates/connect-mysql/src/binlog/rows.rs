@@ -6,6 +6,7 @@ use connect_cdc::TableId;
 
 use super::cells::Storage;
 use super::input::{Input, damaged, lossy};
+use super::metadata::{self, LoggedColumn};
 use crate::values::Cell;
 
 /// A row takes far more memory than its bytes, and MariaDB compresses events. A server ends an event after
@@ -31,25 +32,38 @@ impl TableMap {
     }
 
     pub fn layout(&self) -> Result<Layout> {
-        let mut input = Input(self.columns.clone());
-        let types = input.packed().and_then(|count| input.take(count))?;
-        let mut metadata = Input(input.packed().and_then(|count| input.take(count))?);
-        let columns = types.iter().map(|&code| Storage::read(code, &mut metadata)).collect::<Result<_>>()?;
-        Ok(Layout { columns, nullable: input.take(types.len().div_ceil(8) as u64)? })
+        // A layout is kept, and must not keep the buffer of the connection.
+        let bytes = Bytes::copy_from_slice(&self.columns);
+        let mut input = Input(bytes.clone());
+        let types = input.packed_bytes()?;
+        let mut details = Input(input.packed_bytes()?);
+        let nullable = input.take(types.len().div_ceil(8) as u64)?;
+        let read =
+            |(index, code): (usize, &u8)| LoggedColumn::read(*code, is_set(&nullable, index), &mut details);
+        let plain: Vec<LoggedColumn> = types.iter().enumerate().map(read).collect::<Result<_>>()?;
+        let mut columns = plain.clone();
+        // The rows can be read without the optional part, which a server's fork may fill in its own way.
+        if metadata::read_optional(input, &mut columns).is_err() {
+            columns = plain;
+        }
+        Ok(Layout { columns, bytes })
+    }
+
+    pub fn has_layout(&self, layout: &Layout) -> bool {
+        self.columns == layout.bytes
     }
 }
 
 /// How each column of a table is stored.
 pub struct Layout {
-    columns: Vec<Storage>,
-    /// One bit for each column.
-    nullable: Bytes,
+    pub columns: Vec<LoggedColumn>,
+    bytes: Bytes,
 }
 
 impl Layout {
     /// Whether the table has `count` columns. MariaDB adds a hidden hash for each long unique key.
     pub fn fits(&self, count: usize, hashes_max: usize) -> bool {
-        let is_hash = |storage: &Storage| *storage == Storage::Integer(8);
+        let is_hash = |column: &LoggedColumn| column.storage == Storage::Integer(8);
         self.columns
             .get(count..)
             .is_some_and(|hidden| hidden.len() <= hashes_max && hidden.iter().all(is_hash))
@@ -62,13 +76,9 @@ impl Layout {
     /// Whether the column has a format of times from before MySQL 5.6.
     pub fn has_old_time(&self, column: usize) -> bool {
         matches!(
-            self.columns.get(column),
+            self.columns.get(column).map(|column| column.storage),
             Some(Storage::OldTime | Storage::OldDateTime | Storage::OldTimestamp)
         )
-    }
-
-    pub fn is_nullable(&self, column: usize) -> bool {
-        is_set(&self.nullable, column)
     }
 }
 
@@ -145,8 +155,8 @@ impl Rows {
                 )));
             }
             let nulls = input.take(layout.count().div_ceil(8).max(1) as u64)?;
-            let cell = |(index, storage): (usize, &Storage)| {
-                if is_set(&nulls, index) { Ok(Cell::Null) } else { storage.cell(&mut input) }
+            let cell = |(index, column): (usize, &LoggedColumn)| {
+                if is_set(&nulls, index) { Ok(Cell::Null) } else { column.storage.cell(&mut input) }
             };
             images.push(layout.columns.iter().enumerate().map(cell).collect::<Result<_>>()?);
         }

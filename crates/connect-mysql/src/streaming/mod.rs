@@ -2,6 +2,7 @@
 //! `reader` runs the connection, and `rows` and `statements` handle the two kinds of events that make records.
 
 mod cursor;
+mod drift;
 mod lookahead;
 mod reader;
 mod rows;

@@ -37,7 +37,9 @@ pub struct Reader {
     /// `gtid.source.includes` leaves out the rows of the present transaction.
     pub(super) is_filtered: bool,
     /// The tables of the present transaction by their numbers. `None` if a table is not captured.
-    pub(super) mapped: BTreeMap<u64, Option<Mapped>>,
+    pub(super) mapped: BTreeMap<u64, Option<Rc<Mapped>>>,
+    /// The last table map of each captured table since the last DDL.
+    pub(super) last_mapped: BTreeMap<TableId, Rc<Mapped>>,
     /// The tables that have had rows since the last DDL.
     pub(super) captured: BTreeMap<TableId, Option<Rc<Captured>>>,
     /// The captured rows before each savepoint of the present transaction.
@@ -63,6 +65,7 @@ impl Reader {
             is_in_payload: false,
             is_filtered: false,
             mapped: BTreeMap::new(),
+            last_mapped: BTreeMap::new(),
             captured: BTreeMap::new(),
             savepoints: BTreeMap::new(),
             harmless_xids: BTreeSet::new(),

@@ -5,7 +5,7 @@ use std::rc::Rc;
 use connect_api::{Error, Result};
 use connect_cdc::{Change, TableId};
 
-use super::Reader;
+use super::{Reader, drift};
 use crate::binlog::{Layout, Operation, Rows, TableMap};
 use crate::capture::Capture;
 use crate::values::Captured;
@@ -13,7 +13,7 @@ use crate::values::Captured;
 const ADVICE: &str = "The schema history lacks some DDL. Delete the history topic and set snapshot.mode=recovery if no \
                       table has changed since the stored offset, or else take a new snapshot";
 
-/// A captured table in the present transaction.
+/// A captured table as a table map describes it.
 pub(super) struct Mapped {
     table: Rc<Captured>,
     layout: Layout,
@@ -33,19 +33,23 @@ impl Reader {
         Ok(())
     }
 
-    /// The binlog knows better than the DDL which columns can be null. A null in a required field would become a zero.
-    async fn map(&mut self, table: Rc<Captured>, map: &TableMap, capture: &mut Capture) -> Result<Mapped> {
-        let mut mapped = fit(table, map.layout()?, self.facts.is_mariadb)?;
-        let mut declared = mapped.table.declared.clone();
-        for index in 0..declared.columns.len() {
-            if mapped.layout.is_nullable(index) && !declared.columns[index].is_optional {
-                Rc::make_mut(&mut declared).columns[index].is_optional = true;
-            }
+    async fn map(
+        &mut self,
+        mut table: Rc<Captured>,
+        map: &TableMap,
+        capture: &mut Capture,
+    ) -> Result<Rc<Mapped>> {
+        if let Some(last) = self.last_mapped.get(&map.id).filter(|last| map.has_layout(&last.layout)) {
+            return Ok(last.clone());
         }
-        if !Rc::ptr_eq(&declared, &mapped.table.declared) {
-            mapped.table = capture.captured(&map.id, declared).await?;
-            self.captured.insert(map.id.clone(), Some(mapped.table.clone()));
+        let layout = map.layout()?;
+        check_layout(&table, &layout, self.facts.is_mariadb)?;
+        let corrected = drift::corrected(&table.declared, &layout, &self.facts, capture).await?;
+        if corrected != *table.declared {
+            table = capture.captured(&map.id, Rc::new(corrected)).await?;
         }
+        let mapped = Rc::new(Mapped { table, layout });
+        self.last_mapped.insert(map.id.clone(), mapped.clone());
         Ok(mapped)
     }
 
@@ -104,7 +108,7 @@ impl Reader {
     }
 }
 
-fn fit(table: Rc<Captured>, layout: Layout, is_mariadb: bool) -> Result<Mapped> {
+fn check_layout(table: &Captured, layout: &Layout, is_mariadb: bool) -> Result<()> {
     let known = table.declared.columns.len();
     if !layout.fits(known, if is_mariadb { table.declared.unique_keys.len() } else { 0 }) {
         let (id, count) = (table.table.id(), layout.count());
@@ -123,7 +127,7 @@ fn fit(table: Rc<Captured>, layout: Layout, is_mariadb: bool) -> Result<Mapped> 
             )));
         }
     }
-    Ok(Mapped { table, layout })
+    Ok(())
 }
 
 fn changes(

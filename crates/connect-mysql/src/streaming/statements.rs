@@ -151,6 +151,7 @@ impl Reader {
             return Err(error);
         }
         self.captured.clear();
+        self.last_mapped.clear();
         capture.review.on_ddl();
         if self.cursor.rows_done() == 0 {
             if !is_alone {
