@@ -77,12 +77,12 @@ def test_a_second_source_leaves_the_first_its_tables(shop):
 
 
 def test_the_only_source_still_drops_tables_from_its_publication(shop):
-    shop.sql("create table a (id int primary key); create table b (id int primary key)")
+    shop.sql("create table a (id int primary key); create table b (id int primary key); insert into b values (1)")
     shop.run(FILTERED | {"table.include.list": "public.a"})
     until("an offset", lambda: offset(shop) and "snapshot" not in offset(shop))
     shop.stop()
     shop.resume(FILTERED | {"table.include.list": "public.b"})
-    shop.worker.warning(shop.name, "changes of public.b only since")
+    shop.worker.warning(shop.name, "topic of public.b may lack")
     until("the drop", lambda: shop.sql("select tablename from pg_publication_tables") == [("b",)])
 
 

@@ -101,6 +101,7 @@ impl fmt::Display for SourcePartition {
 /// Where a task resumes in a source partition. It has members that records share and one number that is held inline.
 #[derive(Clone, Debug)]
 pub struct SourceOffset {
+    lasting: Option<Arc<JsonMap>>,
     shared: Option<Arc<JsonMap>>,
     number: Option<(&'static str, i64)>,
 }
@@ -114,7 +115,7 @@ impl SourceOffset {
     /// `{name: value}`, without an allocation.
     #[inline]
     pub fn number(name: &'static str, value: i64) -> SourceOffset {
-        SourceOffset { shared: None, number: Some((name, value)) }
+        SourceOffset { lasting: None, shared: None, number: Some((name, value)) }
     }
 
     /// This offset with the member `name` set. It allocates nothing if every call names the same member.
@@ -124,14 +125,20 @@ impl SourceOffset {
             Some((inline, _)) if inline != name => Some(Arc::new(self.to_json())),
             _ => self.shared.clone(),
         };
-        SourceOffset { shared, number: Some((name, value)) }
+        SourceOffset { lasting: self.lasting.clone(), shared, number: Some((name, value)) }
+    }
+
+    /// This offset with further members that rarely change, without a copy of them. Its own members take precedence.
+    pub fn with_members(self, members: Arc<JsonMap>) -> SourceOffset {
+        let own = if self.lasting.is_some() { SourceOffset::from(self.to_json()) } else { self };
+        SourceOffset { lasting: Some(members), ..own }
     }
 
     /// The member with this name.
     pub fn get(&self, name: &str) -> Option<Json> {
         match self.number {
             Some((inline, value)) if inline == name => Some(value.into()),
-            _ => self.shared.as_ref()?.get(name).cloned(),
+            _ => self.shared.iter().chain(&self.lasting).find_map(|members| members.get(name)).cloned(),
         }
     }
 
@@ -143,6 +150,9 @@ impl SourceOffset {
     /// The members, in the order of Java's `HashMap`.
     pub fn to_json(&self) -> JsonMap {
         let mut json = self.shared.as_deref().cloned().unwrap_or_default();
+        for (name, value) in self.lasting.iter().flat_map(|members| members.iter()) {
+            json.entry(name).or_insert_with(|| value.clone());
+        }
         json.extend(self.number.map(|(name, value)| (name.to_owned(), value.into())));
         in_hash_order(json)
     }
@@ -150,7 +160,7 @@ impl SourceOffset {
 
 impl From<JsonMap> for SourceOffset {
     fn from(json: JsonMap) -> SourceOffset {
-        SourceOffset { shared: Some(Arc::new(json)), number: None }
+        SourceOffset { lasting: None, shared: Some(Arc::new(json)), number: None }
     }
 }
 
@@ -186,6 +196,14 @@ mod tests {
         let jdbc = SourcePartition::new([("table", "t"), ("protocol", "1")]);
         assert_eq!(jdbc.text(), r#"{"protocol":"1","table":"t"}"#);
         assert_eq!(jdbc, SourcePartition::new([("protocol", "1"), ("table", "t")]));
+    }
+
+    #[test]
+    fn lasting_members_yield_to_the_others() {
+        let lasting = Arc::new(collect([("a", 0), ("b", 2)]));
+        let offset = SourceOffset::new([("a", 1)]).with_members(lasting).with_number("c", 3);
+        assert_eq!(offset, SourceOffset::new([("a", 1), ("b", 2), ("c", 3)]));
+        assert_eq!(["a", "b"].map(|name| offset.get_i64(name)), [Some(1), Some(2)]);
     }
 
     #[test]

@@ -11,7 +11,9 @@ use crate::meters::Meters;
 use crate::notification::{Notification, Notifier};
 use crate::outbox::Outbox;
 use crate::transaction::{self, Transactions};
-use crate::{Chunks, Family, Operation, Place, Row, Settings, Snapshot, SourceLayout, Table, TableId};
+use crate::{
+    Chunks, Coverage, Family, Operation, Place, Row, Settings, Snapshot, SourceLayout, Table, TableId,
+};
 
 /// What has happened to a table.
 #[derive(Clone, Debug, PartialEq)]
@@ -194,7 +196,20 @@ impl Emitter {
     pub fn take(&mut self) -> Vec<SourceRecord> {
         self.meters.incremental_tables.set(self.incremental.tables_left() as f64);
         self.settings.losses.report(&self.settings.health());
+        if self.coverage().tick() {
+            self.store(None);
+        }
         std::mem::take(&mut self.outbox.records)
+    }
+
+    /// The rows that the topics lack.
+    pub fn coverage(&mut self) -> &mut Coverage {
+        &mut self.incremental.coverage
+    }
+
+    /// Whether the next [`Emitter::read_chunk`] applies a signal.
+    pub fn has_signals(&self) -> bool {
+        self.incremental.has_signals()
     }
 
     /// Tells the metrics whether the task follows the log.
@@ -302,6 +317,6 @@ impl Emitter {
         self.notify(notifications);
         let mut members = self.incremental.stored();
         members.extend(self.transactions.iter().flat_map(Transactions::stored));
-        self.outbox.advance(offset, members);
+        self.outbox.advance(offset, members, self.incremental.coverage.members());
     }
 }

@@ -5,7 +5,7 @@ use connect_api::{SourceOffset, Type};
 use platform::Random;
 
 use crate::tests::{definition, emitter, place, settings, try_settings};
-use crate::{Change, Table, TableId, filter, logical};
+use crate::{Capacity, Change, ColumnShape, Shape, Table, TableId, filter, logical};
 use testkit::fuzzing::{each_seed, mutate_text, pick};
 
 const STRANGE: [&str; 12] =
@@ -96,5 +96,46 @@ fn no_signal_and_no_stored_offset_panics() {
         let mut second = emitter(&settings, Some(&written));
         second.advance(place(1).offset);
         assert_eq!(second.take().pop().unwrap().position.unwrap().offset, written);
+    });
+}
+
+/// The model is one row, which has the greatest value of each column, and a sink's copy of it.
+#[test]
+fn ddl_is_reported_exactly_if_the_copy_of_a_row_differs() {
+    let settings = settings(&[]);
+    each_seed(500, |random| {
+        let mut shape = Shape::default();
+        let mut copy = std::collections::BTreeMap::new();
+        for id in 0..12 {
+            let old = shape.clone();
+            let mut row = copy.clone();
+            let name = random.below(4).to_string();
+            let length = random.below(4) as u32;
+            let capacity = Capacity::Text(length, 0);
+            match shape.columns.iter().position(|column| column.name == name) {
+                None => {
+                    let is_filled = random.one_in(2);
+                    row.remove(&name);
+                    row.extend(is_filled.then(|| (name.clone(), (id, length))));
+                    shape.columns.push(ColumnShape { id, name, capacity, is_filled });
+                }
+                Some(index) if random.one_in(3) => drop(shape.columns.remove(index)),
+                Some(index) if random.one_in(2) => {
+                    shape.columns[index].name = format!("new{id}");
+                    row.insert(format!("new{id}"), copy[&name]);
+                }
+                Some(index) => {
+                    shape.columns[index].capacity = capacity;
+                    row.entry(name).and_modify(|(_, old)| *old = length.min(*old));
+                }
+            }
+            let cause = shape.follow(&old, &TableId::new("s", "t"), &settings);
+            assert_eq!(cause.is_some(), row != copy, "{old:?} {shape:?}");
+            for column in &mut shape.columns {
+                let Capacity::Text(length, _) = column.capacity else { unreachable!() };
+                copy.insert(column.name.clone(), (column.id, length));
+                column.is_filled = false;
+            }
+        }
     });
 }

@@ -5,6 +5,7 @@
 
 mod collisions;
 mod columns;
+mod coverage;
 mod emitter;
 mod envelope;
 mod filter;
@@ -23,6 +24,7 @@ mod snapshot;
 mod table;
 mod transaction;
 
+pub use coverage::{Capacity, ColumnShape, Coverage, Shape};
 pub use emitter::{Change, Emitter};
 pub use envelope::{Operation, Place, SourceLayout};
 pub use incremental::{Chunk, ChunkQuery, Chunks, KeyText};

@@ -3,13 +3,15 @@
 //! One event may give several records. Each is added with the offset from before the event, and only then the last one
 //! gets the new offset. So a crash between them repeats the event and never loses a part of it.
 
+use std::sync::Arc;
+
 use connect_api::{Header, JsonMap, Record, SourceOffset, SourcePartition, SourceRecord};
 
 use crate::Settings;
 use crate::envelope::new_id;
 
 /// The starts of the names of the offset's members that this crate adds.
-const OWN_MEMBERS: [&str; 3] = ["transaction_", "incremental_snapshot_", "signal_"];
+const OWN_MEMBERS: [&str; 4] = ["capture_", "transaction_", "incremental_snapshot_", "signal_"];
 
 pub(crate) struct Outbox {
     pub records: Vec<SourceRecord>,
@@ -65,14 +67,17 @@ impl Outbox {
         });
     }
 
-    /// Ends an event. Without `source_offset`, only `members` change.
-    pub fn advance(&mut self, source_offset: Option<SourceOffset>, members: JsonMap) {
+    /// Ends an event. Without `source_offset`, only the members change. `lasting` ones are shared between offsets.
+    pub fn advance(&mut self, source_offset: Option<SourceOffset>, members: JsonMap, lasting: &Arc<JsonMap>) {
         self.source_offset = source_offset.or(self.source_offset.take());
         let Some(mut offset) = self.source_offset.clone() else { return };
         if !members.is_empty() {
             let mut all = offset.to_json();
             all.extend(members);
             offset = all.into();
+        }
+        if !lasting.is_empty() {
+            offset = offset.with_members(lasting.clone());
         }
         self.offset = Some(offset.clone());
         let moved = SourceRecord::offset_only(&self.partition, offset);

@@ -62,11 +62,11 @@ pub fn listing(names: impl IntoIterator<Item = impl ToString>) -> Option<String>
     (!names.is_empty()).then(|| connect_cdc::listing(&names))
 }
 
-async fn query(database: &mut Database, sql: &str) -> Result<Vec<Row>> {
+pub async fn query(database: &mut Database, sql: &str) -> Result<Vec<Row>> {
     database.query(&format!("{LIMITS}; {sql}")).await
 }
 
-fn oids<'a>(tables: impl Iterator<Item = &'a Listed>) -> String {
+pub fn oids<'a>(tables: impl Iterator<Item = &'a Listed>) -> String {
     let oids: Vec<String> = tables.map(|table| table.oid.to_string()).collect();
     format!("'{{{}}}'::oid[]", oids.join(","))
 }
@@ -105,14 +105,18 @@ async fn hidden_rows(database: &mut Database, tables: &[Listed]) -> Result<Optio
     }))
 }
 
-async fn unpublished(database: &mut Database, tables: &[Listed]) -> Result<Option<String>> {
-    let name = database.setup.publication.clone();
+/// The tables under whose names the publication sends changes.
+pub async fn published(database: &mut Database) -> Result<BTreeSet<TableId>> {
     let sql = format!(
         "SELECT schemaname, tablename FROM pg_catalog.pg_publication_tables WHERE pubname = {}",
-        quote_literal(&name)
+        quote_literal(&database.setup.publication)
     );
-    let published: BTreeSet<TableId> =
-        query(database, &sql).await?.iter().map(publication::table_id).collect();
+    Ok(query(database, &sql).await?.iter().map(publication::table_id).collect())
+}
+
+async fn unpublished(database: &mut Database, tables: &[Listed]) -> Result<Option<String>> {
+    let name = database.setup.publication.clone();
+    let published = published(database).await?;
     let names = listing(tables.iter().map(|table| &table.id).filter(|id| !published.contains(id)));
     Ok(names.map(|names| {
         format!(

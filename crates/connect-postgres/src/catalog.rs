@@ -112,7 +112,7 @@ async fn list(connection: &mut Connection, sql: &str) -> Result<Vec<Listed>> {
 pub async fn describe(connection: &mut Connection, table: &Listed) -> Result<Description> {
     let attributes = attributes(connection, table.oid).await?;
     let (key, is_key_deferrable) = key(connection, table.oid).await?;
-    let types = types(connection, &attributes).await?;
+    let types = types(connection, attributes.iter().map(|attribute| attribute.type_oid).collect()).await?;
     Ok(Description {
         key,
         is_key_deferrable,
@@ -150,7 +150,7 @@ pub async fn describe_logged(connection: &mut Connection, relation: &Relation) -
         key = identity.clone().cloned().collect();
     }
     let identity = (relation.identity != b'f').then(|| identity.cloned().collect());
-    let types = types(connection, &attributes).await?;
+    let types = types(connection, attributes.iter().map(|attribute| attribute.type_oid).collect()).await?;
     let id = relation.id.clone();
     Ok(Description { oid: relation.oid, id, attributes, key, is_key_deferrable, identity, unlogged, types })
 }
@@ -178,13 +178,21 @@ async fn attributes(connection: &mut Connection, table: u32) -> Result<Vec<Attri
     connection.query(&sql).await?.iter().map(attribute).collect()
 }
 
+/// SQL for the index that is the key of `table`. Its first `count` columns belong to the key.
+pub fn key_index(version: u32, table: &str) -> String {
+    let count = if version >= 110_000 { "indnkeyatts" } else { "indnatts" };
+    format!(
+        "SELECT indkey, indimmediate, {count} AS count FROM pg_catalog.pg_index \
+         WHERE indrelid = {table} AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
+         ORDER BY indisprimary DESC, indisreplident DESC, indexrelid::regclass::text LIMIT 1"
+    )
+}
+
 /// The key's columns, and whether it is deferrable.
 async fn key(connection: &mut Connection, table: u32) -> Result<(Vec<String>, bool)> {
-    let count = if connection.server_version() >= 110_000 { "indnkeyatts" } else { "indnatts" };
+    let index = key_index(connection.server_version(), &format!("'{table}'"));
     let sql = format!(
-        "SELECT a.attname, NOT i.indimmediate FROM (SELECT indkey, indimmediate, {count} AS count FROM pg_catalog.pg_index \
-           WHERE indrelid = '{table}' AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
-           ORDER BY indisprimary DESC, indisreplident DESC, indexrelid::regclass::text LIMIT 1) i, \
+        "SELECT a.attname, NOT i.indimmediate FROM ({index}) i, \
          unnest(i.indkey) WITH ORDINALITY k (attnum, place), pg_catalog.pg_attribute a \
          WHERE a.attrelid = '{table}' AND a.attnum = k.attnum AND k.place <= i.count ORDER BY k.place"
     );
@@ -192,9 +200,9 @@ async fn key(connection: &mut Connection, table: u32) -> Result<(Vec<String>, bo
     Ok((rows.iter().map(|row| text(row, 0)).collect(), rows.iter().any(|row| is_true(row, 1))))
 }
 
-/// The columns' types, and all types under them.
-async fn types(connection: &mut Connection, attributes: &[Attribute]) -> Result<Types> {
-    let oids: Vec<String> = attributes.iter().map(|attribute| attribute.type_oid.to_string()).collect();
+/// These types, and all types under them.
+pub async fn types(connection: &mut Connection, oids: BTreeSet<u32>) -> Result<Types> {
+    let oids: Vec<String> = oids.iter().map(u32::to_string).collect();
     let sql = format!(
         "WITH RECURSIVE used (id) AS (SELECT unnest('{{{}}}'::oid[]) UNION \
            SELECT unnest(ARRAY[typbasetype, typelem]) FROM pg_catalog.pg_type JOIN used ON oid = id) \

@@ -83,6 +83,9 @@ impl Decoder {
             Message::Origin { lsn, name } => self.transaction()?.origin = Some((name, lsn)),
             Message::Relation(relation) => {
                 let (oid, is_captured) = (relation.oid, self.setup.shared.captures(&relation.id));
+                let is_same =
+                    matches!(self.relations.get(&oid), Some(Some(known)) if known.relation == relation);
+                feed.has_changed_table |= is_captured && !is_same;
                 self.relations.insert(oid, is_captured.then_some(Known { relation, described: None }));
             }
             Message::Type => {}

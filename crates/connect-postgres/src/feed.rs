@@ -25,6 +25,8 @@ pub struct Feed {
     pub window_end: Option<Lsn>,
     /// The bytes that the current poll has read.
     pub bytes: usize,
+    /// Whether the log has described a captured table in a new way since the last audit.
+    pub has_changed_table: bool,
     /// The `commit` of the last offset, and its time.
     saved: (Lsn, Instant),
 }
@@ -59,6 +61,7 @@ impl Feed {
             xmin: None,
             window_end: None,
             bytes: 0,
+            has_changed_table: false,
             saved: (Lsn(0), Instant::now()),
         };
         feed.save();

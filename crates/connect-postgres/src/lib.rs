@@ -33,6 +33,7 @@ mod task;
 mod timeline;
 mod toast;
 mod types;
+mod watch;
 
 #[cfg(test)]
 mod fuzz;

@@ -1,5 +1,7 @@
 //! Watches the slot, whose log fills the server's disk if the connector falls behind, and repeats the audit.
 
+use std::time::Duration;
+
 use connect_api::{Gauge, Metrics, Result};
 use tokio::time::Instant;
 
@@ -7,16 +9,22 @@ use crate::audit::{self, Moment};
 use crate::database::Database;
 use crate::feed::Feed;
 use crate::slot;
+use crate::watch::Watch;
 
 const RETAINED_BYTES_WARNING: u64 = 4 << 30;
 /// An audit reads the catalog of all captured tables, so it is rarer than a reading of the slot.
 const READINGS_PER_AUDIT: u32 = 3;
+/// A changed table brings the next audit forward, but audits must take only a small part of the task's time.
+const AUDIT_PAUSE_MIN: Duration = Duration::from_secs(1);
+const AUDIT_PAUSE_FACTOR: u32 = 20;
 
 pub struct Monitor {
     lag: Gauge,
     retained: Gauge,
     next_reading: Instant,
     next_audit: Option<Instant>,
+    earliest_audit: Instant,
+    watch: Watch,
 }
 
 impl Monitor {
@@ -26,16 +34,30 @@ impl Monitor {
             retained: metrics.gauge("postgres_slot_retained_bytes", &[("slot", slot)]),
             next_reading: Instant::now(),
             next_audit: Some(Instant::now()),
+            earliest_audit: Instant::now(),
+            watch: Watch::default(),
         }
     }
 
     /// Updates the warnings of the audit if that is due. A task that does not follow the log needs only one audit.
-    pub async fn audit(&mut self, database: &mut Database, repeats: bool) {
-        if self.next_audit.is_none_or(|next| Instant::now() < next) {
+    pub async fn audit(&mut self, database: &mut Database, feed: &mut Feed, repeats: bool) {
+        let Some(mut due) = self.next_audit else { return };
+        if feed.has_changed_table {
+            due = due.min(self.earliest_audit);
+        }
+        let start = Instant::now();
+        // A snapshot closes only the gaps that are known when it begins.
+        let may_start_snapshot = feed.emitter.has_signals() && feed.position.snapshot.is_none();
+        if start < due && !may_start_snapshot {
             return;
         }
         let setup = database.setup.clone();
-        let outcome = audit::run(database, Moment::Running).await;
+        let mut outcome = audit::run(database, Moment::Running).await;
+        if repeats && outcome.is_ok() {
+            outcome = self.watch.check(database, feed.emitter.coverage()).await.and(outcome);
+        }
+        feed.has_changed_table = false;
+        self.earliest_audit = Instant::now() + AUDIT_PAUSE_MIN.max(start.elapsed() * AUDIT_PAUSE_FACTOR);
         let interval = setup.millis("status.update.interval.ms") * READINGS_PER_AUDIT;
         self.next_audit = (repeats || outcome.is_err()).then(|| Instant::now() + interval);
         let mut findings = match outcome {

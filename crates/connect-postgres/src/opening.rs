@@ -92,7 +92,8 @@ impl Opener {
                 None => new_view(&setup, start.streams).await?,
             };
             until = Some(view.lsn);
-            session.snapshot = Some(Snapshot::open(database, view, progress).await?);
+            let snapshot = session.snapshot.insert(Snapshot::open(database, view, progress).await?);
+            start.feed.emitter.coverage().on_snapshot(snapshot.unread_tables());
         }
         if start.streams && until.is_none_or(|until| position.needed() < until) {
             session.stream = Some(Stream::open(setup, position, confirmed, until).await?);

@@ -151,12 +151,8 @@ async fn updates(
         format!("ALTER PUBLICATION {} {verb} TABLE {list}", quote_name(&setup.publication))
     };
     let mut statements = Vec::from_iter(list(wanted.difference(&present)).map(|list| alter("ADD", list)));
-    if resumes && let Some(names) = listing(wanted.difference(&present)) {
-        let warning = format!(
-            "The topics have the changes of {names} only since this start of the task, which has added them to the \
-             publication. To get their earlier rows, take an incremental snapshot."
-        );
-        setup.health.warn("added_tables", warning);
+    if resumes {
+        setup.added_tables.borrow_mut().extend(wanted.difference(&present).cloned());
     }
     // A connector that has just created the publication has no slot yet, so a new connector never drops a table.
     if has_slot && !has_other_readers(database).await? {

@@ -1,5 +1,6 @@
 //! A connector's configuration, parsed.
 
+use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -21,6 +22,8 @@ pub struct Setup {
     pub shared: Rc<Settings>,
     /// A task replaces it with its own.
     pub health: Health,
+    /// The tables that the start has added to the publication, without a snapshot to follow.
+    pub added_tables: RefCell<Vec<TableId>>,
     pub options: Options,
     pub mapping: Mapping,
     pub slot: String,
@@ -57,6 +60,7 @@ impl Setup {
             origin: origin(config.optional_string("slot.stream.params").unwrap_or_default())?,
             prefixes: prefixes(&config)?,
             health: Health::default(),
+            added_tables: RefCell::default(),
             shared,
             config,
         })

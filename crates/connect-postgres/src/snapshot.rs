@@ -6,7 +6,7 @@
 use std::rc::Rc;
 
 use connect_api::{Error, Result};
-use connect_cdc::{Change, Place, Snapshot as Mark};
+use connect_cdc::{Change, Place, Snapshot as Mark, TableId};
 use connect_db_connections::postgres::Connection;
 use tokio::time::{Instant, timeout_at};
 use tracing::info;
@@ -106,6 +106,11 @@ impl Snapshot {
             feed.save();
         }
         outcome
+    }
+
+    /// The tables of which earlier attempts have read nothing.
+    pub fn unread_tables(&self) -> impl Iterator<Item = &TableId> {
+        self.tables.iter().skip(usize::from(self.after.is_some())).map(|table| &table.id)
     }
 
     pub async fn close(self) {

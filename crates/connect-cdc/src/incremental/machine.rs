@@ -14,7 +14,7 @@ use crate::envelope::{new_id, now_ns};
 use crate::logical::zoned_timestamp_text;
 use crate::notification::Notification;
 use crate::settings::{choice, count};
-use crate::{Change, Row, Settings, Table, TableId};
+use crate::{Change, Coverage, Row, Settings, Table, TableId};
 
 const OPEN: &str = "snapshot-window-open";
 const CLOSE: &str = "snapshot-window-close";
@@ -22,6 +22,8 @@ const CLOSE: &str = "snapshot-window-close";
 pub(crate) struct Incremental {
     /// The notifications that the emitter has not yet sent.
     pub notifications: Vec<Notification>,
+    /// The gaps that a snapshot closes.
+    pub coverage: Coverage,
     settings: Rc<Settings>,
     progress: Progress,
     window: Option<Window>,
@@ -35,6 +37,7 @@ impl Incremental {
     pub fn new(settings: Rc<Settings>, stored: &JsonMap) -> Incremental {
         Incremental {
             notifications: Vec::new(),
+            coverage: Coverage::new(settings.clone(), stored),
             progress: Progress::read(stored),
             window: None,
             rows_read: 0,
@@ -54,14 +57,22 @@ impl Incremental {
     }
 
     pub fn has_work(&self) -> bool {
-        let topic_has_work = self.topic.as_ref().map_or(self.reads_topic, |topic| !topic.signals.is_empty());
-        topic_has_work || !self.progress.signals.is_empty() || self.next_job().is_some()
+        let must_open_topic = self.reads_topic && self.topic.is_none();
+        must_open_topic || self.has_signals() || self.next_job().is_some() || self.coverage.wants_samples()
+    }
+
+    pub fn has_signals(&self) -> bool {
+        !self.progress.signals.is_empty()
+            || self.topic.as_ref().is_some_and(|topic| !topic.signals.is_empty())
     }
 
     /// Looks at a change from the log. Returns true if it is the window's close watermark.
     pub fn on_change(&mut self, table: &Table, change: &Change) -> bool {
         if let Some(window) = self.window.as_mut().filter(|window| window.table.id() == table.id()) {
             window.on_change(&self.settings, table, change);
+        }
+        if let Change::Create(row) = change {
+            self.coverage.on_insert(table.definition(), row);
         }
         let (Change::Create(row) | Change::Delete(row)) = change else { return false };
         if self.settings.signal_table.as_ref() != Some(table.id()) {
@@ -82,6 +93,7 @@ impl Incremental {
 
     /// Applies the waiting signals, and reads the next chunk unless a window is open.
     pub async fn step(&mut self, database: &mut impl Chunks) -> Result<()> {
+        self.coverage.take_samples(database).await?;
         self.receive_from_topic()?;
         while let Some(signal) = self.progress.signals.front().cloned() {
             match self.apply(&signal, database).await {
@@ -210,7 +222,11 @@ impl Incremental {
     }
 
     fn finish_table(&mut self, result: Result<()>) {
-        let Some(table) = self.progress.jobs.front().map(|job| job.table.to_string()) else { return };
+        let Some(job) = self.progress.jobs.front() else { return };
+        if result.is_ok() && job.condition.is_none() {
+            self.coverage.on_last_chunk(&job.table);
+        }
+        let table = job.table.to_string();
         let status = match (&result, self.progress.range.take()) {
             (Ok(()), None) if self.rows_read == 0 => "EMPTY",
             (Ok(()), _) => "SUCCEEDED",
@@ -248,6 +264,7 @@ impl Incremental {
         let condition = job.condition.as_deref();
         let query = ChunkQuery { key: &key, condition, ..ChunkQuery::new(table.definition(), limit) };
         if self.progress.range.as_ref().is_none_or(|range| range.columns != columns) {
+            self.coverage.on_first_chunk(&job.table);
             self.progress.range =
                 database.greatest_key(&query).await?.map(|until| Range { columns, after: None, until });
         }

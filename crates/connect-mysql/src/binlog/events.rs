@@ -9,6 +9,8 @@ use super::{Operation, Rows, TableMap, gtid_event};
 use crate::gtids::Gtid;
 
 const NO_BACKSLASH_ESCAPES: u64 = 1 << 20;
+/// `STRICT_TRANS_TABLES` and `STRICT_ALL_TABLES`.
+const STRICT_MODES: u64 = 3 << 21;
 /// MariaDB's flags for the start and the rollback of an `ALTER` that it logs in two phases.
 const UNFINISHED_ALTER: u8 = 2 | 8;
 /// `LOG_EVENT_IGNORABLE_F`: a reader that does not know the event's type may skip it. Aurora writes such events.
@@ -67,6 +69,7 @@ pub struct Query {
     pub server_collation: u16,
     pub time_zone: Option<String>,
     pub has_plain_backslashes: bool,
+    pub is_strict: bool,
     /// The statement has not taken effect here.
     pub is_unfinished: bool,
 }
@@ -165,7 +168,11 @@ fn query(mut input: Input, is_compressed: bool) -> Result<Query> {
 fn read_status(mut input: Input, query: &mut Query) -> Result<()> {
     while let Ok(code) = input.byte() {
         match code {
-            1 => query.has_plain_backslashes = input.little(8)? & NO_BACKSLASH_ESCAPES != 0,
+            1 => {
+                let sql_mode = input.little(8)?;
+                query.has_plain_backslashes = sql_mode & NO_BACKSLASH_ESCAPES != 0;
+                query.is_strict = sql_mode & STRICT_MODES != 0;
+            }
             4 => {
                 query.client_collation = input.little(2)? as u16;
                 input.take(2)?;

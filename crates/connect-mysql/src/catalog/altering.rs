@@ -30,6 +30,11 @@ impl Table {
         for column in table.columns.iter_mut().filter(|column| table.primary_key.contains(&column.name)) {
             column.is_optional = false;
         }
+        for old in &self.columns {
+            if table.column(&old.name).is_none() {
+                table.dropped_columns.insert(old.name.clone());
+            }
+        }
         Ok(table)
     }
 
@@ -137,7 +142,7 @@ impl Table {
 }
 
 /// What becomes of a column. `None` if it is dropped.
-fn successor(old: &Column, clauses: &[Alteration]) -> Option<Column> {
+pub(super) fn successor(old: &Column, clauses: &[Alteration]) -> Option<Column> {
     if clauses.iter().any(|clause| matches!(clause, Alteration::DropColumn(name) if old.is_named(name))) {
         return None;
     }

@@ -108,6 +108,9 @@ pub struct Column {
     pub is_zero_filled: bool,
     pub is_optional: bool,
     pub is_auto_incremented: bool,
+    pub is_generated: bool,
+    /// The column has a default that `default` cannot hold.
+    pub has_default_expression: bool,
 }
 
 impl Column {
@@ -127,6 +130,8 @@ impl Column {
             comment: None,
             is_zero_filled: false,
             is_auto_incremented: false,
+            is_generated: false,
+            has_default_expression: false,
         }
     }
 

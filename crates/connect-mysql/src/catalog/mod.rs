@@ -3,6 +3,7 @@
 
 mod altering;
 mod column;
+mod shape;
 mod tables;
 
 pub use column::{Column, Kind, Literal};

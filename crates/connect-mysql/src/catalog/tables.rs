@@ -1,6 +1,6 @@
 //! The databases and their tables, and what statements do to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use connect_api::Result;
@@ -22,6 +22,8 @@ pub struct Table {
     pub is_versioned: bool,
     /// The table has or once had a foreign key that changes its rows.
     pub may_cascade: bool,
+    /// The names that its columns once had.
+    pub dropped_columns: BTreeSet<String>,
 }
 
 impl Table {
@@ -36,6 +38,7 @@ impl Table {
             is_sequence: false,
             is_versioned: false,
             may_cascade: false,
+            dropped_columns: BTreeSet::new(),
         }
     }
 

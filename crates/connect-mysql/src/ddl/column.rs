@@ -109,7 +109,11 @@ fn attribute(tokens: &mut Tokens, column: &mut Column) -> Result<()> {
     } else if tokens.eat("AUTO_INCREMENT") {
         column.is_auto_incremented = true;
     } else if tokens.eat("DEFAULT") {
+        let is_null = tokens.is_at("NULL");
         column.default = default(tokens);
+        column.has_default_expression = !is_null && column.default.is_none();
+    } else if tokens.eat("AS") {
+        column.is_generated = true;
     } else if tokens.eat("COMMENT") {
         column.comment = Some(tokens.name()?);
     } else if tokens.eat("ASCII") {

@@ -23,6 +23,8 @@ pub struct Session {
     pub is_mariadb: bool,
     /// `sql_mode` has `NO_BACKSLASH_ESCAPES`.
     pub has_plain_backslashes: bool,
+    /// `sql_mode` refuses values that do not fit. The history does not keep this.
+    pub is_strict: bool,
     /// The character set of a new database that names none.
     pub server_charset: Option<String>,
     /// The zone of a `TIMESTAMP` column's default. `None` is UTC.

@@ -73,6 +73,7 @@ impl Entry {
                 database: text("/databaseName").unwrap_or_default(),
                 is_mariadb,
                 has_plain_backslashes: json.pointer("/session/noBackslashEscapes") == Some(&Json::Bool(true)),
+                is_strict: false,
                 server_charset: text("/session/serverCharset"),
                 time_zone: text("/session/timeZone"),
                 corrections: is_in_snapshot.then(|| corrections(&json["session"]["corrections"])),

@@ -50,6 +50,7 @@ impl RowReader {
                 captured,
             ));
         }
+        capture.emitter.coverage().on_snapshot(queries.iter().map(|(_, captured)| captured.table.id()));
         let (sender, batches) = mpsc::channel(1);
         let limits = (settings.options.answer_timeout, settings.shared.batch_size);
         // The answer borrows the connection across polls. The local task ends when the receiver is dropped.

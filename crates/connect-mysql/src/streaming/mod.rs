@@ -7,6 +7,7 @@ mod lookahead;
 mod reader;
 mod rows;
 mod statements;
+mod unlogged;
 
 #[cfg(test)]
 pub use cursor::Cursor;

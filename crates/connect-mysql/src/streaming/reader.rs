@@ -42,6 +42,8 @@ pub struct Reader {
     pub(super) last_mapped: BTreeMap<TableId, Rc<Mapped>>,
     /// The tables that have had rows since the last DDL.
     pub(super) captured: BTreeMap<TableId, Option<Rc<Captured>>>,
+    /// The captured tables that this reader has seen created, and that have had no rows since.
+    pub(super) unwritten: BTreeSet<TableId>,
     /// The captured rows before each savepoint of the present transaction.
     pub(super) savepoints: BTreeMap<String, u64>,
     /// The prepared XA transactions that have no captured rows.
@@ -67,6 +69,7 @@ impl Reader {
             mapped: BTreeMap::new(),
             last_mapped: BTreeMap::new(),
             captured: BTreeMap::new(),
+            unwritten: BTreeSet::new(),
             savepoints: BTreeMap::new(),
             harmless_xids: BTreeSet::new(),
             chunks: ChunkState::default(),
@@ -184,6 +187,9 @@ impl Reader {
     async fn read(&mut self, capture: &mut Capture) -> Result<()> {
         let (deadline, mut bytes) = (Instant::now() + capture.settings.shared.poll_interval, 0);
         while !capture.emitter.is_full() && bytes < POLL_BYTES_MAX && !self.has_arrived() {
+            if self.until.is_none() && capture.emitter.coverage().wants_samples() {
+                break;
+            }
             if let Some(event) = self.lookahead.pop() {
                 let start = event.start;
                 let handled = self.handle(event, capture).await;

@@ -42,6 +42,7 @@ impl Reader {
         if let Some(last) = self.last_mapped.get(&map.id).filter(|last| map.has_layout(&last.layout)) {
             return Ok(last.clone());
         }
+        self.unwritten.remove(&table.declared.id);
         let layout = map.layout()?;
         check_layout(&table, &layout, self.facts.is_mariadb)?;
         let corrected = drift::corrected(&table.declared, &layout, &self.facts, capture).await?;

@@ -4,9 +4,10 @@ use connect_api::{Error, Result};
 use connect_cdc::{Change, Snapshot, TableId};
 
 use super::Reader;
+use super::unlogged::report_moved_rows;
 use crate::binlog::Query;
 use crate::capture::Capture;
-use crate::ddl::{self, Alteration, Session, Statement};
+use crate::ddl::{self, Session, Statement};
 use crate::history::Entry;
 
 /// Beyond this number of open XA transactions, the rollback of another one is reported even without captured rows.
@@ -76,6 +77,7 @@ impl Reader {
             database: query.database,
             is_mariadb: self.facts.is_mariadb,
             has_plain_backslashes: query.has_plain_backslashes,
+            is_strict: query.is_strict,
             server_charset: self.facts.collations.get(&query.server_collation).cloned(),
             time_zone: query.time_zone.map(|zone| if zone == "SYSTEM" { system_zone() } else { zone }),
             corrections: None,
@@ -128,7 +130,7 @@ impl Reader {
         session: Session,
         capture: &mut Capture,
     ) -> Result<()> {
-        warn_of_unlogged_rows(statement, capture);
+        report_moved_rows(statement, capture);
         let before = capture.catalog.clone();
         let Some(changes) = capture.apply(statement, &self.cursor.position)? else { return Ok(()) };
         // Only `CREATE TABLE ... SELECT` is DDL inside a transaction.
@@ -150,6 +152,7 @@ impl Reader {
             capture.catalog = before;
             return Err(error);
         }
+        self.report_changed_tables(statement, &entry.session, &before, capture);
         self.captured.clear();
         self.last_mapped.clear();
         capture.review.on_ddl();
@@ -167,20 +170,5 @@ impl Reader {
             );
         }
         Ok(())
-    }
-}
-
-fn warn_of_unlogged_rows(statement: &Statement, capture: &Capture) {
-    let Statement::AlterTable(id, clauses) = statement else { return };
-    let settings = &capture.settings.shared;
-    for clause in clauses {
-        let Alteration::UnloggedChange(words, other) = clause else { continue };
-        for id in [id].into_iter().chain(other).filter(|id| settings.captures(id)) {
-            let message = format!(
-                "{words} may have removed or added rows of {id}. The binlog has no events for them, so they got no \
-                 records. Remove such rows in the consumers, and read added ones with an incremental snapshot"
-            );
-            settings.warn(&format!("unlogged rows of {id}"), message);
-        }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use connect_cdc::Capacity;
 use connect_db_connections::postgres::oid;
 
 use super::shapes::Shape;
@@ -161,6 +162,30 @@ impl Kind {
         match self {
             Kind::Array(element, _) => element.is_known(),
             other => *other != Kind::Unknown,
+        }
+    }
+
+    /// Offsets keep the result, so the names of the families must not change.
+    pub fn capacity(&self, modifier: i32) -> Capacity {
+        let sized = |family: &str, size: u32| Capacity::Other(family.to_owned(), size);
+        let length = self.size(modifier).0.unwrap_or(0);
+        match self {
+            Kind::Int16 | Kind::Int32 | Kind::Int64 | Kind::Oid => Capacity::Number(length, 0),
+            Kind::Numeric(Some((precision, scale))) => {
+                Capacity::Number(precision.saturating_add_signed(-scale), u32::try_from(*scale).unwrap_or(0))
+            }
+            Kind::Numeric(None) => Capacity::Number(u32::MAX, u32::MAX),
+            Kind::Float32 => Capacity::Float(7),
+            Kind::Float64 => Capacity::Float(15),
+            Kind::Text | Kind::Named(_) => Capacity::Text(length, 0),
+            Kind::Enum(labels) => Capacity::Labels(labels.iter().cloned().collect()),
+            Kind::Array(item, _) => Capacity::Array(Box::new(item.capacity(modifier))),
+            Kind::Bits(_) => sized("bits", length),
+            Kind::Date | Kind::Timestamp(_) => sized("timestamp", length),
+            Kind::TimestampTz(_) => sized("timestamptz", length),
+            Kind::Time(_) => sized("time", length),
+            // A conversion between the other types rewrites the table, which is noticed by itself.
+            _ => Capacity::named("other"),
         }
     }
 

@@ -1,0 +1,9 @@
+//! Whether the topics have the tables' existing rows. They do not after the filters have grown, or after DDL that changes
+//! rows without events. `filters` and `shape` find such changes, and `gaps` warns until a snapshot has read the rows.
+
+mod filters;
+mod gaps;
+mod shape;
+
+pub use gaps::Coverage;
+pub use shape::{Capacity, ColumnShape, Shape};

@@ -1,0 +1,179 @@
+//! Compares two readings of the catalog. A difference matters only if the table has rows from before it, which the
+//! transaction ids (`xmin`) of its rows and of the catalog's rows tell.
+
+use std::collections::BTreeMap;
+
+use connect_api::Result;
+use connect_cdc::{Coverage, Settings, TableId};
+use connect_db_connections::postgres::quote_literal;
+
+use super::state::{self, State, States};
+use crate::audit::query;
+use crate::catalog::{self, Listed};
+use crate::database::Database;
+use crate::scan;
+
+/// Only this many rows of a table are checked for their age. The oldest rows usually come first.
+const SAMPLE_ROWS: u32 = 10_000;
+
+#[derive(Default)]
+pub struct Watch {
+    last: Option<States>,
+}
+
+impl Watch {
+    pub async fn check(&mut self, database: &mut Database, coverage: &mut Coverage) -> Result<()> {
+        if self.last.is_none() {
+            self.last = coverage.stored_shapes().and_then(state::decode);
+        }
+        let tables = catalog::tables(database.connection().await?).await?;
+        let mut states = state::read(database, &tables).await?;
+        // A table that is dropped or renamed between the queries would only seem to be unpublished.
+        let later = catalog::tables(database.connection().await?).await?;
+        let names: BTreeMap<u32, &TableId> = later.iter().map(|table| (table.oid, &table.id)).collect();
+        if tables.iter().any(|table| {
+            names.get(&table.oid) != Some(&&table.id) && database.setup.shared.captures(&table.id)
+        }) {
+            return Ok(());
+        }
+        if let Some(last) = &self.last {
+            report_removed(last, &states, &tables, coverage);
+            for table in &tables {
+                let Some(state) = states.get_mut(&table.id).filter(|state| state.is_published) else {
+                    continue;
+                };
+                if let Some(cause) = missing_rows(database, table, state, last, &tables).await? {
+                    coverage.report_missing(&table.id, &cause);
+                }
+            }
+        }
+        if self.last.as_ref() != Some(&states) {
+            coverage.store_shapes(state::encode(&states).as_deref());
+        }
+        self.last = Some(states);
+        Ok(())
+    }
+}
+
+fn report_removed(last: &States, states: &States, tables: &[Listed], coverage: &Coverage) {
+    for (id, old) in last.iter().filter(|(_, old)| old.is_published) {
+        let cause = match states.get(id).filter(|state| state.oid == old.oid) {
+            Some(state) if old.partitions.is_subset(&state.partitions) => continue,
+            Some(_) => "a partition was dropped or detached",
+            None if tables.iter().any(|table| table.oid == old.oid && table.id == *id) => continue,
+            None => "the table was dropped, renamed or replaced",
+        };
+        coverage.report_removed(id, cause);
+    }
+}
+
+/// Why the table's topic lacks existing rows or their values, if it does.
+async fn missing_rows(
+    database: &mut Database,
+    table: &Listed,
+    state: &mut State,
+    last: &States,
+    tables: &[Listed],
+) -> Result<Option<String>> {
+    let Some(old) = last.get(&table.id).filter(|old| old.oid == table.oid) else {
+        let was_known = last.values().any(|old| old.oid == table.oid || old.partitions.contains(&table.oid));
+        let has_rows = match was_known {
+            true => has_rows_before_last_ddl(database, table).await?,
+            false => has_rows_before_capture(database, table).await?,
+        };
+        return Ok(has_rows.then(|| "the table had rows before it was published under this name".to_owned()));
+    };
+    let mut cause = difference(old, state, &table.id, &database.setup.shared);
+    if !old.is_published {
+        cause = Some("the table was added to the publication".to_owned());
+    }
+    // A dropped index leaves no row in the catalog that would tell its age.
+    let has_lost_key = state.shape.key.is_empty() && !old.shape.key.is_empty();
+    if cause.is_some() && has_lost_key && has_row(database, table, "true").await? != Some(false) {
+        return Ok(cause);
+    }
+    if cause.is_some() && has_rows_before_last_ddl(database, table).await? {
+        return Ok(cause);
+    }
+    for oid in state.partitions.difference(&old.partitions) {
+        if let Some(partition) = tables.iter().find(|table| table.oid == *oid)
+            && has_rows_before_capture(database, partition).await?
+        {
+            return Ok(Some(format!("the partition {} was attached with rows", partition.id)));
+        }
+    }
+    Ok(None)
+}
+
+fn difference(old: &State, state: &mut State, id: &TableId, settings: &Settings) -> Option<String> {
+    if old.shape == state.shape && old.file == state.file {
+        return None;
+    }
+    let is_rewritten = state.file != old.file;
+    let mut shape = state.shape.clone();
+    // If no new column or type explains a rewrite by ALTER TABLE, it had a USING clause.
+    let is_explained = shape
+        .columns
+        .iter()
+        .any(|column| state.altered.contains(&column.id) && !old.shape.columns.contains(column));
+    for column in &mut shape.columns {
+        let id = &column.id;
+        column.is_filled = if old.shape.columns.iter().any(|known| known.id == *id) {
+            // Every rewrite, also by VACUUM FULL, touches the columns with fast defaults.
+            is_rewritten && !is_explained && state.altered.contains(id) && !old.fast_defaults.contains(id)
+        } else {
+            state.fast_defaults.contains(id)
+                || state.defaults.contains(id) && (is_rewritten || state.file == 0)
+        };
+    }
+    let cause = shape.follow(&old.shape, id, settings);
+    state.shape.dropped = shape.dropped;
+    cause
+}
+
+/// The rows that a rewrite has made count too. True if the user cannot read the table.
+async fn has_rows_before_last_ddl(database: &mut Database, table: &Listed) -> Result<bool> {
+    let condition = format!(
+        "age(own.xact) < 0 OR age(own.xact) >= (SELECT min(age(xact)) FROM ( \
+           SELECT xmin FROM pg_catalog.pg_class WHERE oid = '{oid}' \
+           UNION ALL SELECT xmin FROM pg_catalog.pg_namespace WHERE nspname = {namespace} \
+           UNION ALL SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = '{oid}' \
+           UNION ALL SELECT xmin FROM pg_catalog.pg_index WHERE indrelid = '{oid}' \
+           UNION ALL SELECT xmin FROM pg_catalog.pg_publication_rel WHERE prrelid = '{oid}' \
+           UNION ALL SELECT xmin FROM pg_catalog.pg_publication \
+           UNION ALL SELECT xmin FROM pg_catalog.pg_enum) ddl (xact) WHERE age(xact) >= 0)",
+        oid = table.oid,
+        namespace = quote_literal(&table.id.namespace),
+    );
+    Ok(has_row(database, table, &condition).await?.unwrap_or(true))
+}
+
+/// Whether a row is older than the table's name, which its row type shares, or than its place in the publication or in
+/// a partitioned table. False if the user cannot read the table, as is usual for a new one.
+async fn has_rows_before_capture(database: &mut Database, table: &Listed) -> Result<bool> {
+    // The system column -1 is as old as the table. A transaction that began before that still writes logged rows.
+    let condition = format!(
+        "EXISTS (SELECT FROM ( \
+           SELECT t.xmin, t.cmin FROM pg_catalog.pg_type t JOIN pg_catalog.pg_class c ON c.reltype = t.oid WHERE c.oid = '{oid}' \
+           UNION ALL SELECT xmin, cmin FROM pg_catalog.pg_inherits WHERE inhrelid = '{oid}' \
+           UNION ALL SELECT r.xmin, r.cmin FROM pg_catalog.pg_publication_rel r \
+             JOIN pg_catalog.pg_publication p ON p.oid = prpubid WHERE prrelid = '{oid}' AND pubname = {publication} \
+         ) ddl (xact, command) WHERE CASE WHEN own.xact = ddl.xact THEN own.command::text::int8 < ddl.command::text::int8 \
+           ELSE age(own.xact) NOT BETWEEN 0 AND age(ddl.xact) \
+             AND NOT ddl.xact = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = '{oid}' AND attnum = -1) END)",
+        oid = table.oid,
+        publication = quote_literal(&database.setup.publication),
+    );
+    Ok(has_row(database, table, &condition).await?.unwrap_or(false))
+}
+
+async fn has_row(database: &mut Database, table: &Listed, condition: &str) -> Result<Option<bool>> {
+    let from = scan::from(table);
+    let sql = format!(
+        "SELECT FROM (SELECT xmin, cmin FROM {from} LIMIT {SAMPLE_ROWS}) own (xact, command) WHERE {condition} LIMIT 1"
+    );
+    match query(database, &sql).await {
+        Err(error) if error.is_retriable() => Err(error),
+        rows => Ok(rows.ok().map(|rows| !rows.is_empty())),
+    }
+}

@@ -1,0 +1,124 @@
+//! One reading of the captured tables' definitions, and its form in the offset.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use connect_api::Result;
+use connect_cdc::{ColumnShape, Shape, TableId};
+use flate2::Compression;
+use flate2::bufread::{DeflateDecoder, DeflateEncoder};
+use serde::{Deserialize, Serialize};
+
+use crate::audit::{self, oids, query};
+use crate::catalog::{self, Listed, is_true, text};
+use crate::database::Database;
+use crate::publication;
+
+/// Each stored offset repeats the text.
+const TEXT_BYTES_MAX: usize = 16 << 10;
+
+pub type States = BTreeMap<TableId, State>;
+
+/// One table. Columns are known by their `attnum`.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct State {
+    pub oid: u32,
+    /// `relfilenode`, which changes when the table is rewritten. It is 0 for a partitioned table.
+    pub file: u32,
+    pub is_published: bool,
+    /// The partitions at all levels.
+    pub partitions: BTreeSet<u32>,
+    pub shape: Shape,
+    /// The columns that were added with a constant default, which the catalog holds for the older rows.
+    pub fast_defaults: BTreeSet<usize>,
+    /// The columns that a rewrite would not leave null.
+    #[serde(skip)]
+    pub defaults: BTreeSet<usize>,
+    /// The columns that were last changed in the same transaction as the table.
+    #[serde(skip)]
+    pub altered: BTreeSet<usize>,
+}
+
+/// `all` are the database's tables, captured or not.
+pub async fn read(database: &mut Database, all: &[Listed]) -> Result<States> {
+    let captured = all.iter().filter(|table| database.setup.shared.captures(&table.id)).cloned().collect();
+    let via_root = publication::is_via_root(database).await?;
+    let mut tables = publication::readable(captured, via_root);
+    // Such a table has no partitions yet, and will never have a topic.
+    tables.retain(|table| via_root || !table.is_partitioned);
+    let published = audit::published(database).await?;
+    let mut by_oid = read_columns(database, &tables).await?;
+    let parents: BTreeMap<u32, u32> =
+        all.iter().filter_map(|table| Some((table.oid, table.parent?))).collect();
+    for (partition, parent) in &parents {
+        for ancestor in std::iter::successors(Some(parent), |oid| parents.get(*oid)).take(parents.len()) {
+            if let Some(state) = by_oid.get_mut(ancestor) {
+                state.partitions.insert(*partition);
+            }
+        }
+    }
+    let entry = |table: Listed| {
+        let state = State {
+            oid: table.oid,
+            is_published: published.contains(&table.id),
+            ..by_oid.remove(&table.oid)?
+        };
+        Some((table.id, state))
+    };
+    Ok(tables.into_iter().filter_map(entry).collect())
+}
+
+async fn read_columns(database: &mut Database, tables: &[Listed]) -> Result<BTreeMap<u32, State>> {
+    let version = database.connection().await?.server_version();
+    let sql = format!(
+        "SELECT c.oid, c.relfilenode, i.indkey, i.count, a.attnum, a.attname, a.atttypid, a.atttypmod, {}, \
+           a.atthasdef OR a.attnotnull, a.xmin = c.xmin \
+         FROM pg_catalog.pg_class c LEFT JOIN LATERAL ({}) i ON true \
+         JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \
+         WHERE c.oid = ANY ({}) ORDER BY c.oid, a.attnum",
+        if version >= 110_000 { "a.atthasmissing" } else { "false" },
+        catalog::key_index(version, "c.oid"),
+        oids(tables.iter())
+    );
+    let rows = query(database, &sql).await?;
+    let used = rows.iter().filter_map(|row| row.parse(6).ok()).collect();
+    let types = catalog::types(database.connection().await?, used).await?;
+    let mut states: BTreeMap<u32, State> = BTreeMap::new();
+    for row in &rows {
+        let state = states.entry(row.parse(0)?).or_default();
+        state.file = row.parse(1)?;
+        let key = row.text(2).unwrap_or_default().split(' ').filter_map(|number| number.parse().ok());
+        state.shape.key = key.take(row.parse(3).unwrap_or(0)).collect();
+        let id = row.parse(4)?;
+        let modifier = row.parse(7)?;
+        let capacity = types.kind(row.parse(6)?, modifier).capacity(modifier);
+        state.shape.columns.push(ColumnShape { id, name: text(row, 5), capacity, is_filled: false });
+        state.fast_defaults.extend(is_true(row, 8).then_some(id));
+        state.defaults.extend(is_true(row, 9).then_some(id));
+        state.altered.extend(is_true(row, 10).then_some(id));
+    }
+    Ok(states)
+}
+
+/// Compressed JSON. `None` if it is too long for an offset.
+pub fn encode(states: &States) -> Option<String> {
+    let entries: Vec<_> = states.iter().map(|(id, state)| (&id.namespace, &id.name, state)).collect();
+    let json = serde_json::to_vec(&entries).ok()?;
+    let mut packed = Vec::new();
+    DeflateEncoder::new(&json[..], Compression::default()).read_to_end(&mut packed).ok()?;
+    Some(STANDARD.encode(packed)).filter(|text| text.len() <= TEXT_BYTES_MAX)
+}
+
+pub fn decode(text: &str) -> Option<States> {
+    // Users can set offsets. This bounds the unpacked size too.
+    if text.len() > TEXT_BYTES_MAX {
+        return None;
+    }
+    let packed = STANDARD.decode(text).ok()?;
+    let mut json = Vec::new();
+    DeflateDecoder::new(&packed[..]).read_to_end(&mut json).ok()?;
+    let entries: Vec<(String, String, State)> = serde_json::from_slice(&json).ok()?;
+    Some(entries.into_iter().map(|(namespace, name, state)| (TableId { namespace, name }, state)).collect())
+}
