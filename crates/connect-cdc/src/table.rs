@@ -1,6 +1,5 @@
 //! A table as a source describes it, and the key and the value that the settings make of its rows.
 
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use connect_api::{
@@ -8,11 +7,19 @@ use connect_api::{
 };
 
 use crate::columns::Edit;
-use crate::{Loss, Modes, READ_AGAIN, Settings, TableId, logical};
+use crate::{Loss, Modes, Settings, TableId, logical};
 
 const NULL_KEY: Loss = Loss {
     effect: "is null in the unique key that stands in for a primary key, so different rows can have the same record key.",
     remedy: Some("Add a primary key, or set message.key.columns."),
+};
+const REPLACED_NULL: Loss = Loss {
+    effect: "has a NULL, which converters replace with the column's default unless they are told not to.",
+    remedy: Some(
+        "Give this connector a value.converter with value.converter.replace.null.with.default=false (JSON) or \
+         value.converter.ignore.default.for.nullables=true (Avro, Protobuf, JSON Schema). The converter of each sink \
+         needs the same key.",
+    ),
 };
 const TRUNCATED: Loss = Loss { effect: "has a value that column.truncate.to.N.chars cuts.", remedy: None };
 
@@ -96,7 +103,6 @@ pub struct Table {
     is_needed: Vec<bool>,
     /// The columns in which a converter may replace a null with the default.
     defaulted: Vec<usize>,
-    has_warned_of_null: AtomicBool,
     /// The columns of the key that may be null, unless the user has chosen them.
     nullable_key: Vec<usize>,
     /// It depends on the source's layout, so the emitter makes it for the first record.
@@ -138,7 +144,6 @@ impl Table {
         Ok(Table {
             nullable_key: key.iter().copied().filter(is_nullable).collect(),
             defaulted: included.iter().copied().filter(is_defaulted).collect(),
-            has_warned_of_null: AtomicBool::new(false),
             is_needed: (0..definition.columns.len()).map(is_needed).collect(),
             key: (!key.is_empty()).then(|| project(structure("Key"), &key, false)).transpose()?,
             value: project(structure("Value").optional(), &included, true)?,
@@ -170,11 +175,10 @@ impl Table {
 
     /// Tells the status what the record of a new or changed row loses.
     pub(crate) fn note_losses(&self, row: &Row, settings: &Settings) {
+        let is_null = |index: &&usize| row.get(**index).is_some_and(Value::is_null);
         let count =
             |index: usize, loss| settings.losses.count(self.id(), &self.definition.columns[index].name, loss);
-        if let Some(index) =
-            self.nullable_key.iter().find(|index| row.get(**index).is_some_and(Value::is_null))
-        {
+        if let Some(index) = self.nullable_key.iter().find(is_null) {
             count(*index, NULL_KEY);
         }
         for Origin { column, edits, .. } in &self.value.origins {
@@ -186,26 +190,9 @@ impl Table {
                 count(*column, TRUNCATED);
             }
         }
-        self.warn_of_replaced_null(row, settings);
-    }
-
-    /// Kafka's converters write a field's default in place of a null, unless they are told not to.
-    fn warn_of_replaced_null(&self, row: &Row, settings: &Settings) {
-        if self.has_warned_of_null.load(Ordering::Relaxed) {
-            return;
+        for index in self.defaulted.iter().filter(is_null) {
+            count(*index, REPLACED_NULL);
         }
-        let is_null = |index: &&usize| row.get(**index).is_some_and(Value::is_null);
-        let Some(index) = self.defaulted.iter().find(is_null) else { return };
-        self.has_warned_of_null.store(true, Ordering::Relaxed);
-        let message = format!(
-            "The column {}.{} has a NULL, which converters replace with the column's default unless they are told not \
-             to. Give this connector a value.converter with value.converter.replace.null.with.default=false (JSON) or \
-             value.converter.ignore.default.for.nullables=true (Avro, Protobuf, JSON Schema). The converter of each \
-             sink needs the same key. {READ_AGAIN}",
-            self.id(),
-            self.definition.columns[*index].name
-        );
-        settings.warn("replaced null", message);
     }
 
     pub(crate) fn value_schema(&self) -> &Schema {
