@@ -154,6 +154,48 @@ def test_rows_that_mariadb_logs_and_rolls_back_get_no_records(mariadb, kafka, wo
     assert source.ids("t", 9) == [5, 6, *range(10, 17)]
 
 
+@pytest.mark.full
+def test_tables_that_the_user_cannot_see_are_a_warning(source):
+    user = source.name
+    source.sql(f"create table hidden (id int); create user {user} identified by 'own-secret'")
+    source.sql(f"grant reload, replication slave, replication client on *.* to {user}; grant select on t to {user}")
+    source.start({"database.user": user, "database.password": "own-secret"})
+    source.warning(f"SELECT on all of {source.name},")
+    assert "SELECT on all" in validate(source, {"table.include.list": f"{source.name}.*"})
+    assert "SELECT on all" not in validate(source, {"table.include.list": f"{source.name}.t"})
+    source.sql(f"grant select on {source.name}.* to {user}")
+    assert "SELECT on all" not in validate(source)
+    assert "SELECT on all of unseen," in validate(source, {"database.include.list": f"{source.name},unseen"})
+
+
+def test_rows_follow_the_row_metadata_after_unlogged_ddl(source):
+    special = "u uuid, ip inet6, z text compressed" if source.is_mariadb else "u blob, z int as (id + 1)"
+    source.sql(
+        f"""alter table t add ({special}, j json, a text, b text, n int, d decimal(5, 1), at datetime, f float, old int,
+        e enum('é', 'y') charset latin1, s set('é', 'y') charset utf16, c char(3) charset latin1,
+        y year, bits bit(9), p point, later int unsigned, last text charset koi8r)"""
+    )
+    [(before,)] = source.server.sql("select @@binlog_row_metadata")
+    source.sql("set global binlog_row_metadata = FULL")
+    try:
+        source.start({"decimal.handling.mode": "string", "time.precision.mode": "isostring"})
+        source.sql("insert into t (id, e, s) values (1, 'é', 'é')")
+        assert source.rows("t", 1)[0]["s"] == "é" and source.warnings() == []
+        source.sql(
+            """set sql_log_bin = 0; alter table t modify a text after b, modify n int unsigned, modify d decimal(9, 3),
+            modify at datetime(6), modify f double, change old new int, modify e enum('x', 'é', 'y') charset latin1,
+            modify s set('x', 'é', 'y') charset utf16, modify c char(3) charset cp1251"""
+        )
+        row = {"id": 2, "a": "a", "b": "b", "n": 2**32 - 1, "d": "1.234", "f": 0.123456789012, "new": 5}
+        row |= {"e": "é", "s": "x,é", "c": "да", "later": 2**32 - 1, "last": "не"}
+        source.sql(f"insert into t ({', '.join(row)}) values {tuple(row.values())}")
+    finally:
+        source.sql(f"set global binlog_row_metadata = {before}")
+    found = source.rows("t", 2)[1]
+    assert {name: found.get(name) for name in row} == row
+    source.warning("columns b, a, n, d, at, f, new, e, s, c of")
+
+
 def test_changes_without_events_are_warnings(source):
     source.sql("create table parts (id int primary key) partition by hash (id) partitions 2")
     source.sql("create table child (id int, constraint up foreign key (id) references t (id) on delete cascade)")

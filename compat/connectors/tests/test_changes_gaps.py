@@ -1,0 +1,218 @@
+"""Where a topic stops being a copy of its table, the status of either CDC source says so, and otherwise it does not."""
+
+import json
+import re
+
+import pytest
+from test_changes import SIGNALS, payloads
+
+from harness.process import until
+from systems import debezium
+
+
+class Source:
+    def __init__(self, database, kafka, worker):
+        self.kafka = kafka
+        self.worker = worker
+        self.sql = database.sql
+        self.name = database.name
+        self.space = database.namespace
+        self.is_postgres = database.kind == "postgres"
+        self.config = database.config(kafka, self.name) | {
+            "signal.data.collection": f"{self.space}.signals",
+            "poll.interval.ms": 50,
+        }
+        if self.is_postgres:
+            self.config["status.update.interval.ms"] = 100
+        self.sql(SIGNALS)
+
+    def start(self, more=None):
+        def streams():
+            offsets = self.worker.ask("GET", f"/connectors/{self.name}/offsets")["offsets"]
+            return offsets and "snapshot" not in offsets[0]["offset"]
+
+        self.worker.run_connector(self.name, self.config | (more or {}))
+        until("the end of the snapshot", streams)
+
+    def stop(self):
+        self.worker.ask("PUT", f"/connectors/{self.name}/stop")
+        until("the stop", lambda: len(self.worker.jobs(self.name)) == 1)
+
+    def resume(self, more=None):
+        self.worker.put(self.name, self.config | (more or {}))
+        self.worker.ask("PUT", f"/connectors/{self.name}/resume")
+
+    def snapshot(self, id, table, more=None):
+        data = json.dumps({"data-collections": [f"{self.space}.{table}"], **(more or {})})
+        self.sql(f"insert into signals values ('{id}', 'execute-snapshot', '{data}')")
+
+    def rows(self, table, count):
+        return [value["after"] for value in payloads(self.kafka, f"{self.name}.{self.space}.{table}", count)]
+
+    def warnings(self):
+        return [text for job in self.worker.jobs(self.name) for text in job.get("warnings", [])]
+
+    def named(self, verb):
+        """The tables whose topics `lack` or `keep` rows."""
+        return set(re.findall(rf"topic of \w+\.(\w+) may {verb}", " ".join(self.warnings())))
+
+
+@pytest.fixture(params=["postgres", "mariadb"])
+def source(request, kafka, worker, name):
+    return Source(debezium.Database(request.getfixturevalue(request.param), name), kafka, worker)
+
+
+def test_additions_to_the_filters_are_gaps_until_a_snapshot(source):
+    for table in ["same", "wider", "added", "fresh"]:
+        source.sql(f"create table {table} (id int primary key, n int)")
+    source.sql("insert into same values (1, 1); insert into wider values (1, 1); insert into added values (1, 1)")
+    source.start({"table.include.list": ".*same,.*wider", "column.exclude.list": ".*wider.n"})
+    source.stop()
+    source.sql("insert into fresh values (1, 1)")
+    source.resume()
+    until("the warnings", lambda: source.named("lack") == {"added", "wider"})
+    source.snapshot(1, "wider", {"additional-condition": "id > 1"})
+    source.snapshot(2, "added")
+    until("one warning to go", lambda: source.named("lack") == {"wider"})
+    assert source.rows("added", 1) == [{"id": 1, "n": 1}]
+
+
+def test_an_incremental_snapshot_reads_equal_and_null_keys(source):
+    rows = ", ".join(f"({id}, {['null', repr('a'), repr('A'), repr('b')][id % 4]}, {id % 3}.1)" for id in range(20))
+    for table, key in [("keyless", ""), ("keyed", "primary key")]:
+        source.sql(f"create table {table} (id int {key}, a varchar(3), f float4); insert into {table} values {rows}")
+    source.sql("create table blank (id int, a int unique); insert into blank values (0, null), (1, null)")
+    keys = {"message.key.columns": ".*keyless:f,a", "incremental.snapshot.chunk.size": 3}
+    source.start(keys | {"snapshot.mode": "no_data"})
+    source.snapshot(1, "keyless")
+    source.snapshot(2, "keyed", {"surrogate-key": "a"})
+    source.snapshot(3, "blank")
+    for table, count in [("blank", 2), ("keyless", 20), ("keyed", 20)]:
+        assert sorted(row["id"] for row in source.rows(table, count)) == list(range(count))
+    source.worker.warning(source.name, "blank.a is null in the unique key")
+
+
+def changes(is_postgres):
+    """By the name of a table with one row: its DDL, where `@` is the name, and the verbs of its warnings."""
+
+    def retype(column, kind):
+        return f"alter table @ alter {column} type {kind}" if is_postgres else f"alter table @ modify {column} {kind}"
+
+    wider = [("id", "bigint"), ("n", "decimal(14, 2)"), ("d", "decimal(9, 4)"), ("s", "text")]
+    shared = {
+        "wider": ("; ".join(retype(*pair) for pair in wider), ""),
+        "to_text": (retype("n", "varchar(20)"), ""),
+        "to_time": (retype("day", "timestamp(3)" if is_postgres else "datetime(3)"), ""),
+        "nullable": ("alter table @ add x int default null; alter table @ alter x set default 1", ""),
+        "fewer": ("alter table @ drop n; create unique index @_s on @ (s)", ""),
+        "emptied": ("delete from @; alter table @ add x int default 1; insert into @ (id) values (2)", ""),
+        "sibling": ("create table @2 (id int); alter table @2 add primary key (id); insert into @2 values (1)", ""),
+        "constant": ("alter table @ add x int default 1", "lack"),
+        "computed": ("alter table @ add x int default (1 + 1)", "lack"),
+        "numbered": ("alter table @ add x serial", "lack"),
+        "narrower": (retype("d", "decimal(5, 1)"), "lack"),
+        "renamed": ("alter table @ rename column n to x", "lack"),
+        "again": ("alter table @ drop n; alter table @ add n int", "lack"),
+        "rekeyed": (
+            f"alter table @ drop {'constraint @_pkey' if is_postgres else 'primary key'}, add primary key (n)",
+            "lack",
+        ),
+        "recreated": ("drop table @; create table @ (id int primary key)", "keep"),
+        "swapped": (
+            "create table other (id int); insert into other values (5); drop table @; alter table other rename to @",
+            "lack keep",
+        ),
+    }
+    if not is_postgres:
+        return shared | {
+            "rebuilt": ("alter table @ force; alter table @ modify n int not null first", ""),
+            "more_labels": ("alter table @ modify e enum('z', 'a', 'b')", ""),
+            "relabelled": ("alter table @ modify e enum('A', 'b')", "lack"),
+            "parted": (
+                "alter table @ partition by hash (id) partitions 2; alter table @ truncate partition p1",
+                "keep",
+            ),
+        }
+    return shared | {
+        "rebuilt": ("vacuum full @; alter table @ alter n set not null", ""),
+        "more_labels": ("alter type @_e add value 'z' before 'a'", ""),
+        "relabelled": ("alter type @_e rename value 'a' to 'A'", "lack"),
+        "converted": ("alter table @ alter n type int using n * 100", "lack"),
+    }
+
+
+@pytest.mark.parametrize("is_stopped", [True, pytest.param(False, marks=pytest.mark.full)])
+def test_only_ddl_that_changes_existing_rows_is_a_gap(source, is_stopped):
+    cases = changes(source.is_postgres)
+    labels = "@_e" if source.is_postgres else "enum('a', 'b')"
+    create = "create type @_e as enum ('a', 'b');" if source.is_postgres else ""
+    create += f"create table @ (id int primary key, n int, d decimal(5, 2), s varchar(5), day date, e {labels});"
+    create += "insert into @ values (1, 1, 1.25, 's', '2020-01-02', 'a');"
+    source.sql("".join(create.replace("@", table) for table in cases))
+    source.config["table.exclude.list"] = ".*other"
+    source.start({"snapshot.mode": "no_data"})
+    if is_stopped:
+        source.stop()
+    for table, (statements, _) in cases.items():
+        for statement in statements.replace("@", table).split(";"):
+            source.sql(statement)
+    source.resume()
+    expected = {verb: {table for table, (_, verbs) in cases.items() if verb in verbs} for verb in ["lack", "keep"]}
+    until("the warnings", lambda: all(source.named(verb) == tables for verb, tables in expected.items()))
+    source.snapshot(1, "constant")
+    until("one warning to go", lambda: source.named("lack") == expected["lack"] - {"constant"})
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("source", ["postgres"], indirect=True)
+def test_partitions_and_tables_that_join_a_publication_with_rows(source):
+    publication = source.config["publication.name"]
+    for table in ["grown", "joined", "shrunk"]:
+        source.sql(f"create table {table} (id int primary key) partition by list (id)")
+        source.sql(f"create table {table}_1 partition of {table} for values in (1); insert into {table} values (1)")
+    source.sql(f"create publication {publication} for table grown, joined, shrunk with (publish_via_partition_root)")
+    source.start({"table.exclude.list": r".*_\d"})
+    add = f"alter publication {publication} add table"
+    source.sql(
+        f"""create table grown_2 partition of grown for values in (2); insert into grown values (2);
+        create table joined_2 (id int primary key); insert into joined_2 values (2);
+        alter table joined attach partition joined_2 for values in (2); alter table shrunk detach partition shrunk_1;
+        create table early (id int); {add} early; insert into early values (1);
+        create table late (id int); insert into late values (1); {add} late;
+        create table young (id int); {add} young; insert into young values (1); alter table young add n int default 1"""
+    )
+    until(
+        "the warnings",
+        lambda: (source.named("lack"), source.named("keep")) == ({"joined", "late", "young"}, {"shrunk"}),
+    )
+
+
+@pytest.mark.full
+def test_configured_losses_are_counted_and_shared_topics_are_named(source):
+    moment = "timestamp" if source.is_postgres else "datetime"
+    source.sql(f"create table t (id int primary key, d decimal(30, 2), at {moment}(6), s text)")
+    source.sql("insert into t values (1, 19.99, '2020-01-02 03:04:05.006', 'ab')")
+    modes = {"decimal.handling.mode": "double", "time.precision.mode": "connect", "skipped.operations": "t"}
+    source.start(modes | {"column.truncate.to.2.chars": ".*t.s"})
+    assert source.rows("t", 1) and source.warnings() == []
+    for _ in range(2):
+        source.sql("insert into t values (2, 9007199254740993, '2020-01-02 03:04:05.0067', 'abc'); truncate t")
+    until("the counts", lambda: [text.endswith(": 2.") for text in source.warnings()] == [True] * 4)
+    source.sql("create table да (id int primary key); create table не (id int primary key)")
+    source.worker.warning(source.name, f"share the topic {source.name}.{source.space}.__")
+    assert "share the topic" in source.worker.validation_warnings(source.config)
+
+
+@pytest.mark.full
+def test_a_snapshot_fails_at_a_column_without_permission(source):
+    user = source.name
+    source.sql("create table t (id int primary key, n int); insert into t values (1, 1)")
+    if source.is_postgres:
+        source.sql(f"create role {user} login replication password 'own-secret'")
+        source.sql(f"create publication {source.config['publication.name']} for all tables")
+    else:
+        source.sql(f"create user {user} identified by 'own-secret'")
+        source.sql(f"grant reload, replication slave, replication client on *.* to {user}")
+    source.sql(f"grant select (id) on t to {user}")
+    source.worker.put(source.name, source.config | {"database.user": user, "database.password": "own-secret"})
+    assert "denied" in source.worker.failure(source.name)
