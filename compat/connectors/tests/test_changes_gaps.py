@@ -156,7 +156,8 @@ def test_only_ddl_that_changes_existing_rows_is_a_gap(source, is_stopped):
     for table, (statements, _) in cases.items():
         for statement in statements.replace("@", table).split(";"):
             source.sql(statement)
-    source.resume()
+    if is_stopped:
+        source.resume()
     expected = {verb: {table for table, (_, verbs) in cases.items() if verb in verbs} for verb in ["lack", "keep"]}
     until("the warnings", lambda: all(source.named(verb) == tables for verb, tables in expected.items()))
     source.snapshot(1, "constant")

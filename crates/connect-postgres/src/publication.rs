@@ -9,7 +9,7 @@ use connect_db_connections::postgres::{Row, quote_literal, quote_name};
 use serde_json::Value as Json;
 use tracing::info;
 
-use crate::audit::listing;
+use crate::audit::{self, listing};
 use crate::catalog::{self, Listed, quote_table, text};
 use crate::database::Database;
 use crate::setup::Setup;
@@ -151,8 +151,11 @@ async fn updates(
         format!("ALTER PUBLICATION {} {verb} TABLE {list}", quote_name(&setup.publication))
     };
     let mut statements = Vec::from_iter(list(wanted.difference(&present)).map(|list| alter("ADD", list)));
-    if resumes {
-        setup.added_tables.borrow_mut().extend(wanted.difference(&present).cloned());
+    if resumes && !statements.is_empty() {
+        // A partition may have been published through its table.
+        let published = audit::published(database).await?;
+        let added = wanted.difference(&present).filter(|id| !published.contains(id));
+        setup.added_tables.borrow_mut().extend(added.cloned());
     }
     // A connector that has just created the publication has no slot yet, so a new connector never drops a table.
     if has_slot && !has_other_readers(database).await? {

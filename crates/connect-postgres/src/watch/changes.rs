@@ -81,14 +81,16 @@ async fn missing_rows(
             true => has_rows_before_last_ddl(database, table).await?,
             false => has_rows_before_capture(database, table).await?,
         };
-        return Ok(has_rows.then(|| "the table had rows before it was published under this name".to_owned()));
+        return Ok(has_rows.then(|| {
+            "the table had rows before it was published with this name and these columns".to_owned()
+        }));
     };
     let mut cause = difference(old, state, &table.id, &database.setup.shared);
     if !old.is_published {
         cause = Some("the table was added to the publication".to_owned());
     }
     // A dropped index leaves no row in the catalog that would tell its age.
-    let has_lost_key = state.shape.key.is_empty() && !old.shape.key.is_empty();
+    let has_lost_key = state.shape.key != old.shape.key && !old.shape.key.is_empty();
     if cause.is_some() && has_lost_key && has_row(database, table, "true").await? != Some(false) {
         return Ok(cause);
     }
@@ -140,22 +142,29 @@ async fn has_rows_before_last_ddl(database: &mut Database, table: &Listed) -> Re
            UNION ALL SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = '{oid}' \
            UNION ALL SELECT xmin FROM pg_catalog.pg_index WHERE indrelid = '{oid}' \
            UNION ALL SELECT xmin FROM pg_catalog.pg_publication_rel WHERE prrelid = '{oid}' \
-           UNION ALL SELECT xmin FROM pg_catalog.pg_publication \
-           UNION ALL SELECT xmin FROM pg_catalog.pg_enum) ddl (xact) WHERE age(xact) >= 0)",
+           UNION ALL SELECT xmin FROM pg_catalog.pg_publication WHERE pubname = {publication} \
+           UNION ALL SELECT e.xmin FROM pg_catalog.pg_attribute JOIN pg_catalog.pg_type t ON t.oid = atttypid \
+             JOIN pg_catalog.pg_enum e ON enumtypid IN (t.oid, typelem, typbasetype) WHERE attrelid = '{oid}' \
+         ) ddl (xact) WHERE age(xact) >= 0)",
         oid = table.oid,
+        publication = quote_literal(&database.setup.publication),
         namespace = quote_literal(&table.id.namespace),
     );
     Ok(has_row(database, table, &condition).await?.unwrap_or(true))
 }
 
-/// Whether a row is older than the table's name, which its row type shares, or than its place in the publication or in
-/// a partitioned table. False if the user cannot read the table, as is usual for a new one.
+/// Whether a row is older than the table's name, which its row type shares, than a column with a default, or than the
+/// table's place in the publication. False if the user cannot read the table, as is usual for a new one.
 async fn has_rows_before_capture(database: &mut Database, table: &Listed) -> Result<bool> {
     // The system column -1 is as old as the table. A transaction that began before that still writes logged rows.
     let condition = format!(
         "EXISTS (SELECT FROM ( \
            SELECT t.xmin, t.cmin FROM pg_catalog.pg_type t JOIN pg_catalog.pg_class c ON c.reltype = t.oid WHERE c.oid = '{oid}' \
-           UNION ALL SELECT xmin, cmin FROM pg_catalog.pg_inherits WHERE inhrelid = '{oid}' \
+           UNION ALL SELECT xmin, cmin FROM pg_catalog.pg_inherits WHERE inhrelid = '{oid}' AND EXISTS ( \
+             SELECT FROM pg_catalog.pg_publication p WHERE pubname = {publication} \
+             AND (NOT puballtables OR to_jsonb(p) ->> 'pubviaroot' = 'true')) \
+           UNION ALL SELECT xmin, cmin FROM pg_catalog.pg_attribute a \
+             WHERE attrelid = '{oid}' AND to_jsonb(a) ->> 'atthasmissing' = 'true' \
            UNION ALL SELECT r.xmin, r.cmin FROM pg_catalog.pg_publication_rel r \
              JOIN pg_catalog.pg_publication p ON p.oid = prpubid WHERE prrelid = '{oid}' AND pubname = {publication} \
          ) ddl (xact, command) WHERE CASE WHEN own.xact = ddl.xact THEN own.command::text::int8 < ddl.command::text::int8 \

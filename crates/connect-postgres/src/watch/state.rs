@@ -122,3 +122,27 @@ pub fn decode(text: &str) -> Option<States> {
     let entries: Vec<(String, String, State)> = serde_json::from_slice(&json).ok()?;
     Some(entries.into_iter().map(|(namespace, name, state)| (TableId { namespace, name }, state)).collect())
 }
+
+#[cfg(test)]
+mod tests {
+    use connect_cdc::Capacity;
+    use testkit::fuzzing::{each_seed, mutate};
+
+    use super::*;
+
+    #[test]
+    fn states_are_read_back_and_a_damaged_text_does_not_panic() {
+        each_seed(50, |random| {
+            let mut states = States::new();
+            for oid in 0..random.below(5) as u32 {
+                let capacity = Capacity::Number(random.next_u64() as u32, oid);
+                let columns = vec![ColumnShape { id: 1, name: "é\"".into(), capacity, is_filled: false }];
+                let shape = Shape { columns, key: vec![1], dropped: ["old".to_owned()].into() };
+                states.insert(TableId::new("a.b", oid.to_string()), State { oid, shape, ..State::default() });
+            }
+            let text = encode(&states).unwrap();
+            assert_eq!(decode(&text), Some(states));
+            decode(&STANDARD.encode(mutate(&STANDARD.decode(text).unwrap(), random)));
+        });
+    }
+}
