@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::local::Local;
 use crate::publisher::Publisher;
 use crate::rules::job::Job;
-use crate::rules::status::{Status, StatusRecord};
+use crate::rules::status::{Status, StatusRecord, TopicUse};
 use crate::shared::{Shared, wall_clock_ms};
 use crate::{Error, fencing};
 
@@ -25,8 +25,8 @@ pub fn on_event(shared: &Arc<Shared>, event: Event) {
                 run.publisher = Some(Publisher::start(Arc::clone(shared), connector));
             }
         }
-        Event::TopicUsed { id, topic } if local.configs.contains(&id.connector) => {
-            let found = Some((id.task, wall_clock_ms()));
+        Event::TopicUsed { id, topic, read } if local.configs.contains(&id.connector) => {
+            let found = Some(TopicUse { task: id.task, time_ms: wall_clock_ms(), read });
             local.write_status(StatusRecord::Topic { connector: id.connector, topic, found });
         }
         Event::TopicUsed { .. } => {}
@@ -55,6 +55,7 @@ impl Local {
         }
         if has_ended {
             self.stopped_versions.remove(&job);
+            self.stopped_gaps.remove(&job);
         }
     }
 
@@ -79,7 +80,8 @@ impl Local {
         let connect_worker::Status { state, mut trace, is_permanent, version } = status;
         trace.iter_mut().for_each(|trace| trace.truncate(trace.floor_char_boundary(TRACE_BYTES_MAX)));
         let (worker_id, generation) = (self.worker_id.clone(), self.rounds.generation);
-        let health = self.live_health(job).unwrap_or_default();
+        let health =
+            self.live_health(job).or_else(|| self.stopped_gaps.get(job).cloned()).unwrap_or_default();
         let config_version = match self.runs.get_mut(job) {
             Some(run) => {
                 run.published = Some((Instant::now(), health.clone()));
@@ -121,21 +123,34 @@ impl Local {
         if let StatusRecord::Topic { connector, found: None, .. } = &record {
             self.worker.forget_topics(connector);
         }
-        let changes_failure = match &record {
+        let is_lasting = match &record {
             StatusRecord::Job(job, new) => {
-                self.statuses.jobs.get(job).into_iter().chain(new).any(Status::is_permanent)
+                self.statuses.jobs.get(job).into_iter().chain(new).any(Status::is_lasting)
             }
             StatusRecord::Topic { .. } => false,
         };
         self.statuses.replay(record);
-        if changes_failure {
+        if is_lasting {
             self.save_failures();
         }
     }
 
     pub fn reset_topics(&mut self, connector: &str) {
-        for topic in self.statuses.topics.get(connector).cloned().unwrap_or_default() {
+        for topic in self.statuses.topics.get(connector).cloned().unwrap_or_default().into_keys() {
             self.write_status(StatusRecord::Topic { connector: connector.to_owned(), topic, found: None });
+        }
+    }
+
+    /// Keeps a sink's topics in its list, without their state.
+    pub fn forget_reading(&mut self, connector: &str) {
+        for (topic, mut found) in self.statuses.topics.get(connector).cloned().unwrap_or_default() {
+            if found.read.take().is_some() {
+                self.write_status(StatusRecord::Topic {
+                    connector: connector.to_owned(),
+                    topic,
+                    found: Some(found),
+                });
+            }
         }
     }
 
@@ -160,8 +175,10 @@ impl Local {
             } else if is_waiting(job) && status.state != State::Unassigned {
                 let generation = self.rounds.generation;
                 let trace = if status.is_permanent() { status.trace.clone() } else { None };
-                let health =
-                    HealthReport { last_progress_ms: status.health.last_progress_ms, ..Default::default() };
+                let health = HealthReport {
+                    last_progress_ms: status.health.last_progress_ms,
+                    ..status.health.only_gaps()
+                };
                 let status = Status { state: State::Unassigned, trace, generation, health, ..status.clone() };
                 records.push(StatusRecord::Job(job.clone(), Some(status)));
             }

@@ -1,5 +1,6 @@
 //! Permanent failures, which only the operator ends. The mark is a part of the job's status, and names the version of the
 //! connector's config to which it applies. A standalone worker has no status topic, and keeps marked statuses in a file.
+//! Gaps in the input last in the same way.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -47,13 +48,13 @@ impl Local {
     /// deleted. In a group the leader removes such statuses.
     pub fn forget_failures(&mut self, connector: &str) {
         let marked = self.statuses.jobs.range(Job::all_of(connector));
-        let marked = marked.filter(|(job, status)| status.is_permanent() && !self.runs.contains_key(job));
+        let marked = marked.filter(|(job, status)| status.is_lasting() && !self.runs.contains_key(job));
         for job in marked.map(|(job, _)| job.clone()).collect::<Vec<Job>>() {
             self.on_status_record(StatusRecord::Job(job, None));
         }
     }
 
-    /// The file of a standalone worker. It exists only while there is a permanent failure.
+    /// The file of a standalone worker. It exists only while there is a permanent failure or a gap.
     fn failures_file(&self) -> Option<PathBuf> {
         let mut path = self.worker.settings().offsets_file()?.as_os_str().to_owned();
         path.push(".failures");
@@ -84,8 +85,9 @@ impl Local {
     pub fn save_failures(&self) {
         let Some(path) = self.failures_file() else { return };
         let mut records = BTreeMap::new();
-        for (job, status) in self.statuses.jobs.iter().filter(|(_, status)| status.is_permanent()) {
-            let status = Status { state: State::Unassigned, health: Default::default(), ..status.clone() };
+        for (job, status) in self.statuses.jobs.iter().filter(|(_, status)| status.is_lasting()) {
+            let status =
+                Status { state: State::Unassigned, health: status.health.only_gaps(), ..status.clone() };
             records.insert(StatusRecord::Job(job.clone(), None).encode().0, status);
         }
         let saved = match serde_json::to_vec_pretty(&records) {

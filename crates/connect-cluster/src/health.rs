@@ -61,7 +61,12 @@ impl Local {
 /// What begins or ends is written at once. A new text or a later time can wait.
 fn is_due(published: &HealthReport, live: &HealthReport, age: Duration) -> bool {
     let outline = |health: &HealthReport| {
-        (health.warnings.len(), health.retrying.is_some(), health.last_progress_ms.is_some())
+        (
+            health.warnings.len(),
+            health.gap_keys.len(),
+            health.retrying.is_some(),
+            health.last_progress_ms.is_some(),
+        )
     };
     outline(published) != outline(live) || (age >= ROUTINE_INTERVAL && published != live)
 }
@@ -74,8 +79,8 @@ mod tests {
     fn routine_changes_are_written_once_a_minute() {
         let health = |warning: Option<&str>, last_progress_ms| HealthReport {
             warnings: Vec::from_iter(warning.map(str::to_owned)),
-            retrying: None,
             last_progress_ms,
+            ..Default::default()
         };
         for (published, live, seconds, expected) in [
             (health(None, Some(1)), health(None, Some(1)), 900, false),

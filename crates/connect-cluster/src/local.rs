@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
 
 use client::boxed;
-use connect_worker::{HealthReport, State, TargetState, TaskId, TopicLog, Worker};
+use connect_worker::{HealthReport, State, TargetState, TaskId, TaskMemory, TopicLog, Worker};
 use tokio::time::Instant;
 
 use crate::Error;
@@ -62,6 +62,8 @@ pub struct Local {
     pub stopping: Vec<Job>,
     /// The `config_version` of each job whose last status is still to come.
     pub stopped_versions: BTreeMap<Job, String>,
+    /// The gaps of the same jobs.
+    pub stopped_gaps: BTreeMap<Job, HealthReport>,
     /// One lock for each connector whose earlier tasks the leader is fencing.
     pub fencing_turns: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
 }
@@ -98,6 +100,7 @@ impl Local {
             runs: BTreeMap::new(),
             stopping: Vec::new(),
             stopped_versions: BTreeMap::new(),
+            stopped_gaps: BTreeMap::new(),
             fencing_turns: BTreeMap::new(),
         }
     }
@@ -183,30 +186,40 @@ impl Local {
         }
     }
 
-    /// Starts the job, or restarts it if it runs. A permanent failure stays.
+    /// Starts the job, or restarts it if it runs. A permanent failure and gaps stay.
     fn start(&mut self, job: &Job) {
-        self.begin_run(job, self.permanent_failure(job));
+        self.begin_run(job, self.permanent_failure(job), self.gaps(job));
     }
 
-    /// Restarts the job for the operator, which ends a permanent failure.
+    fn gaps(&self, job: &Job) -> Vec<(String, String)> {
+        // The status topic may lag behind.
+        let live = self.live_health(job);
+        let stored = self.statuses.jobs.get(job).map(|status| &status.health);
+        live.as_ref().or(self.stopped_gaps.get(job)).or(stored).map(HealthReport::gaps).unwrap_or_default()
+    }
+
+    /// Restarts the job for the operator, which ends a permanent failure and dismisses gaps.
     pub fn restart(&mut self, job: &Job) {
         // The start may take long, and a crash meanwhile must not bring the failure back.
         if self.runs.get(job).is_some_and(|run| run.permanent_failure.is_some()) {
             self.report_restarting(job);
         }
-        self.begin_run(job, None);
+        self.begin_run(job, None, Vec::new());
     }
 
-    fn begin_run(&mut self, job: &Job, permanent_failure: Option<String>) {
+    fn begin_run(&mut self, job: &Job, permanent_failure: Option<String>, gaps: Vec<(String, String)>) {
         let name = &job.connector;
         let (Some(own), Some(connector)) = (self.configs.config_of(job), self.configs.connector(name)) else {
             return;
         };
         let target = self.configs.target(name);
+        let topics = self.statuses.topics.get(name).into_iter().flatten();
+        let topics = topics.filter_map(|(topic, found)| Some((topic.clone(), found.read.clone()?))).collect();
+        let memory = TaskMemory { gaps, topics };
         match (task_id(job), permanent_failure.clone()) {
-            (Some(id), None) => self.worker.start_task(&id, &connector.config, &own.config, target),
+            (Some(id), None) => self.worker.start_task(&id, &connector.config, &own.config, target, memory),
             (None, None) => self.worker.start_connector(name, &own.config, target),
-            (Some(id), Some(trace)) => self.worker.keep_task_failed(&id, &connector.config, trace),
+            (Some(id), Some(trace)) => self.worker.keep_task_failed(&id, &connector.config, trace, memory),
             (None, Some(trace)) => self.worker.keep_connector_failed(name, &own.config, trace),
         }
         let run = Run {
@@ -222,6 +235,11 @@ impl Local {
     }
 
     fn stop(&mut self, job: Job) {
+        if let Some(health) = self.live_health(&job)
+            && self.configs.config_of(&job).is_some()
+        {
+            self.stopped_gaps.insert(job.clone(), health.only_gaps());
+        }
         let stopped = match task_id(&job) {
             Some(id) => tokio::spawn(boxed(self.worker.stop_task(&id))),
             None => tokio::spawn(boxed(self.worker.stop_connector(&job.connector))),
@@ -249,7 +267,8 @@ impl Local {
         let covered = covered.filter(|(_, run)| !restart.keeps_permanent || run.permanent_failure.is_none());
         for job in covered.map(|(job, _)| job.clone()).collect::<Vec<Job>>() {
             self.report_restarting(&job);
-            self.begin_run(&job, None);
+            let gaps = if restart.keeps_permanent { self.gaps(&job) } else { Vec::new() };
+            self.begin_run(&job, None, gaps);
         }
     }
 

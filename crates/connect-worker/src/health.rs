@@ -30,12 +30,29 @@ pub struct HealthReport {
     /// What the operator should look at, although the instance may run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub warnings: Vec<String>,
+    /// The keys of the first warnings, which are gaps in the input.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gap_keys: Vec<String>,
     /// The attempts that have failed since the last success.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retrying: Option<Retrying>,
     /// When Kafka last acknowledged a source's record, or a sink last accepted one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_progress_ms: Option<i64>,
+}
+
+impl HealthReport {
+    /// The key and the message of each gap.
+    pub fn gaps(&self) -> Vec<(String, String)> {
+        let messages = self.warnings.iter().map_while(|warning| warning.strip_prefix(Health::GAP_PREFIX));
+        self.gap_keys.iter().cloned().zip(messages.map(str::to_owned)).collect()
+    }
+
+    /// The part that outlasts the run.
+    pub fn only_gaps(&self) -> HealthReport {
+        let warnings = self.warnings.iter().take(self.gap_keys.len()).cloned().collect();
+        HealthReport { warnings, gap_keys: self.gap_keys.clone(), ..Default::default() }
+    }
 }
 
 /// A series of failed attempts.
@@ -160,8 +177,10 @@ impl HealthTracker {
         let history = lock(&self.history);
         // An instance is `Unassigned` until its first start ends, and may retry meanwhile.
         let is_resting = matches!(state, State::Paused | State::Stopped);
+        let (warnings, gap_keys) = history.run.warnings_with_gap_keys();
         HealthReport {
-            warnings: within_limit(history.run.warnings()),
+            warnings: within_limit(warnings),
+            gap_keys,
             retrying: if is_resting { None } else { history.retrying(now_ms()) },
             last_progress_ms: history.last_progress_ms,
         }

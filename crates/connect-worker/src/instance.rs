@@ -1,6 +1,6 @@
 //! One connector or task, as the worker and its thread share it: what the herder wishes, and the way back for events.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::health::{HealthTracker, InstanceLog};
 use crate::metrics::Meter;
 use crate::secrets::Secrets;
-use crate::{Event, State, Status, TargetState, TaskId, TaskMetrics, clients, lock};
+use crate::{Event, ReadTopic, State, Status, TargetState, TaskId, TaskMemory, TaskMetrics, clients, lock};
 
 /// What an instance runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,6 +63,8 @@ pub struct Instance {
     /// The trace of a permanent failure.
     pub permanent_failure: OnceLock<String>,
     pub health: HealthTracker,
+    /// The topics of a sink.
+    pub read_topics: Mutex<BTreeMap<String, ReadTopic>>,
     graceful_timeout: Duration,
     version: Option<String>,
     /// None after the last event.
@@ -96,12 +98,22 @@ impl Instance {
             forbids_restart: AtomicBool::new(false),
             permanent_failure: OnceLock::new(),
             health: HealthTracker::new(Arc::clone(&log)),
+            read_topics: Mutex::default(),
             graceful_timeout,
             version: plugin.map(|plugin| plugin.version.to_owned()),
             events: Mutex::new(Some(events)),
             log,
             used_topics: Mutex::default(),
         }
+    }
+
+    /// Must be called before the thread starts.
+    pub fn recall(&self, memory: TaskMemory) {
+        for (key, message) in memory.gaps {
+            self.health.of_run().report_gap(&key, message);
+        }
+        lock(&self.used_topics).extend(memory.topics.keys().map(|topic| Arc::from(topic.as_str())));
+        *lock(&self.read_topics) = memory.topics;
     }
 
     pub fn wish(&self) -> Wish {
@@ -189,6 +201,10 @@ impl Instance {
     pub fn is_new_topic(&self, topic: &Arc<str>) -> bool {
         let mut used = lock(&self.used_topics);
         !used.contains(topic) && used.insert(Arc::clone(topic))
+    }
+
+    pub fn has_used(&self, topic: &str) -> bool {
+        lock(&self.used_topics).contains(topic)
     }
 
     pub fn forget_topics(&self) {

@@ -9,7 +9,7 @@ use crate::config::ConnectorConfig;
 use crate::instance::Instance;
 use crate::tolerance::Tolerance;
 use crate::worker::Shared;
-use crate::{ConnectorType, Event, TaskId, WorkerSettings, sink, source};
+use crate::{ConnectorType, Event, ReadTopic, TaskId, WorkerSettings, lock, sink, source};
 
 /// One run of a task, from its start to a stop or a failure.
 pub struct TaskRun<'a> {
@@ -59,7 +59,28 @@ impl TaskRun<'_> {
     /// Tells the herder of the first use of a topic.
     pub fn track(&self, topic: &Arc<str>) {
         if self.settings.tracks_topics && self.instance.is_new_topic(topic) {
-            self.instance.send(Event::TopicUsed { id: self.id.clone(), topic: topic.to_string() });
+            self.report_topic(topic);
+        }
+    }
+
+    fn report_topic(&self, topic: &str) {
+        self.instance.send(Event::TopicUsed {
+            id: self.id.clone(),
+            topic: topic.to_owned(),
+            read: self.read_topic(topic),
+        });
+    }
+
+    /// The topic as this sink last saw it.
+    pub fn read_topic(&self, topic: &str) -> Option<ReadTopic> {
+        lock(&self.instance.read_topics).get(topic).cloned()
+    }
+
+    /// Notes the state of a sink's topic. The herder hears only of topics from which the connector has read a record.
+    pub fn remember(&self, topic: &str, state: ReadTopic) {
+        let earlier = lock(&self.instance.read_topics).insert(topic.to_owned(), state.clone());
+        if self.settings.tracks_topics && earlier != Some(state) && self.instance.has_used(topic) {
+            self.report_topic(topic);
         }
     }
 

@@ -14,7 +14,7 @@ use crate::offsets::{self, WorkerOffsets};
 use crate::threads::{Background, REQUEST_TIME_MAX};
 use crate::{
     ConfigInfos, ConnectorOffset, ConnectorType, Error, Event, Events, HealthReport, State, TargetState,
-    TaskId, TaskMetrics, WorkerSettings, config, lock, pipeline, supervisor, task,
+    TaskId, TaskMemory, TaskMetrics, WorkerSettings, config, lock, pipeline, supervisor, task,
 };
 
 /// The compiled size of all regular expressions of one config. A validation compiles most of them twice.
@@ -109,8 +109,10 @@ impl Worker {
         connector_config: &Properties,
         task_config: &Properties,
         target: TargetState,
+        memory: TaskMemory,
     ) {
         let (instance, predecessor) = self.add(Subject::Task(id.clone()), connector_config, target, None);
+        instance.recall(memory);
         let limit = self.settings().tasks_max;
         if self
             .active()
@@ -137,8 +139,15 @@ impl Worker {
     }
 
     /// The same for a task.
-    pub fn keep_task_failed(&self, id: &TaskId, connector_config: &Properties, trace: String) {
+    pub fn keep_task_failed(
+        &self,
+        id: &TaskId,
+        connector_config: &Properties,
+        trace: String,
+        memory: TaskMemory,
+    ) {
         let (instance, _) = self.add(Subject::Task(id.clone()), connector_config, TargetState::Started, None);
+        instance.recall(memory);
         supervisor::keep_failed(&instance, trace);
     }
 

@@ -251,13 +251,25 @@ impl Herder {
     /// Changes offsets of a stopped connector. Returns the message of the answer.
     pub async fn alter_offsets(&self, name: &str, offsets: Vec<ConnectorOffset>) -> Result<String, Error> {
         let config = self.prepare_offsets(name).await?;
-        Ok(self.shared.worker.alter_offsets(name, &config, offsets).await?)
+        let message = self.shared.worker.alter_offsets(name, &config, offsets).await?;
+        self.forget_reading(name).await;
+        Ok(message)
     }
 
     /// Deletes the offsets of a stopped connector. Returns the message of the answer.
     pub async fn reset_offsets(&self, name: &str) -> Result<String, Error> {
         let config = self.prepare_offsets(name).await?;
-        Ok(self.shared.worker.reset_offsets(name, &config).await?)
+        let message = self.shared.worker.reset_offsets(name, &config).await?;
+        self.forget_reading(name).await;
+        Ok(message)
+    }
+
+    /// The operator has chosen where the connector continues, so missing offsets are no gap.
+    async fn forget_reading(&self, name: &str) {
+        self.shared.update(|local| local.forget_reading(name));
+        if let Some(log) = self.shared.read(|local| local.status_log.clone()) {
+            let _ = timeout(STOP_TIME_LIMIT, log.flush()).await;
+        }
     }
 
     /// Makes sure that no task of the connector can still commit an offset, at any worker of the group.

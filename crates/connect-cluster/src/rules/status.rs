@@ -1,8 +1,8 @@
 //! The records of the status topic in Kafka's format, and the result of replaying them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use connect_worker::{HealthReport, State};
+use connect_worker::{HealthReport, ReadTopic, State};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -47,17 +47,31 @@ impl Status {
     pub fn is_permanent(&self) -> bool {
         self.permanent_for_config.is_some()
     }
+
+    /// Whether the job's next run must know this status.
+    pub fn is_lasting(&self) -> bool {
+        self.is_permanent() || !self.health.gap_keys.is_empty()
+    }
+}
+
+/// How a connector has used a topic.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TopicUse {
+    pub task: u32,
+    pub time_ms: i64,
+    /// Kafka's workers ignore this.
+    pub read: Option<ReadTopic>,
 }
 
 /// One record. `None` is a tombstone.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StatusRecord {
     Job(Job, Option<Status>),
-    /// A connector has used a topic (KIP-558). `found` has the number of the task and the time.
+    /// A connector has used a topic (KIP-558).
     Topic {
         connector: String,
         topic: String,
-        found: Option<(u32, i64)>,
+        found: Option<TopicUse>,
     },
 }
 
@@ -70,8 +84,14 @@ impl StatusRecord {
             }
             StatusRecord::Topic { connector, topic, found } => (
                 format!("status-topic-{topic}:connector-{connector}"),
-                found.map(|(task, time)| {
-                    json!({ "topic": { "name": topic, "connector": connector, "task": task, "discoverTimestamp": time } })
+                found.as_ref().map(|TopicUse { task, time_ms, read }| {
+                    let mut value = json!({ "topic": {
+                        "name": topic, "connector": connector, "task": task, "discoverTimestamp": time_ms,
+                    } });
+                    if let Some(read) = read {
+                        value["read"] = json!(read);
+                    }
+                    value
                 }),
             ),
         };
@@ -86,7 +106,11 @@ impl StatusRecord {
                 let (task, time) = (&value["topic"]["task"], &value["topic"]["discoverTimestamp"]);
                 let found = match value.is_null() {
                     true => None,
-                    false => Some((u32::try_from(task.as_u64()?).ok()?, time.as_i64()?)),
+                    false => Some(TopicUse {
+                        task: u32::try_from(task.as_u64()?).ok()?,
+                        time_ms: time.as_i64()?,
+                        read: ReadTopic::deserialize(&value["read"]).ok(),
+                    }),
                 };
                 return Some(StatusRecord::Topic { connector: connector.into(), topic: topic.into(), found });
             }
@@ -104,7 +128,7 @@ impl StatusRecord {
 pub struct StatusState {
     pub jobs: BTreeMap<Job, Status>,
     /// The topics that each connector has used.
-    pub topics: BTreeMap<String, BTreeSet<String>>,
+    pub topics: BTreeMap<String, BTreeMap<String, TopicUse>>,
 }
 
 impl StatusState {
@@ -115,14 +139,14 @@ impl StatusState {
             StatusRecord::Job(job, Some(status)) if self.is_late(&job, &status) => {}
             StatusRecord::Job(job, Some(status)) => _ = self.jobs.insert(job, status),
             StatusRecord::Job(job, None) => _ = self.jobs.remove(&job),
-            StatusRecord::Topic { connector, topic, found: Some(_) } => {
-                self.topics.entry(connector).or_default().insert(topic);
+            StatusRecord::Topic { connector, topic, found: Some(found) } => {
+                self.topics.entry(connector).or_default().insert(topic, found);
             }
             StatusRecord::Topic { connector, topic, found: None } => {
                 if self
                     .topics
                     .get_mut(&connector)
-                    .is_some_and(|topics| topics.remove(&topic) && topics.is_empty())
+                    .is_some_and(|topics| topics.remove(&topic).is_some() && topics.is_empty())
                 {
                     self.topics.remove(&connector);
                 }

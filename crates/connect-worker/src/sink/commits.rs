@@ -15,6 +15,9 @@ impl Sink<'_> {
         self.commit_at = after(self.run.settings.flush_interval);
         let mut positions = self.consumer.positions();
         positions.retain(|partition, _| partitions.contains(partition));
+        // A commit of the offset from `auto.offset.reset` would hide that the group has lost its own.
+        positions
+            .retain(|partition, _| self.progress.has_begun(partition) || !self.unchecked.contains(partition));
         let read: SinkOffsets =
             positions.iter().map(|(partition, at)| (partition.clone(), at.offset)).collect();
         let current = self.progress.current(&read);
@@ -55,6 +58,7 @@ impl Sink<'_> {
         match outcome {
             Ok(()) => {
                 self.progress.on_commit(&offsets);
+                self.gaps.on_commit(&offsets);
                 health.clear_warning("worker.offsets");
             }
             Err(error) => health.warn("worker.offsets", format_args!("Could not commit offsets: {error}")),

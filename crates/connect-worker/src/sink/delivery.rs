@@ -58,9 +58,11 @@ impl Sink<'_> {
         let is_same = |a: &ConsumerRecord, b: &ConsumerRecord| {
             a.partition == b.partition && Arc::ptr_eq(&a.topic, &b.topic)
         };
-        for first in records.chunk_by(is_same).filter_map(<[_]>::first) {
-            self.progress.hold(&partition_of(first), first.offset);
-            self.run.track(&first.topic);
+        for chunk in records.chunk_by(is_same) {
+            let partition = partition_of(&chunk[0]);
+            self.progress.hold(&partition, chunk[0].offset);
+            self.gaps.on_records(&partition, chunk);
+            self.run.track(&partition.topic);
         }
     }
 

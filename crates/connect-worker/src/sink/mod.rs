@@ -4,6 +4,7 @@
 mod commits;
 mod dead_letters;
 mod delivery;
+mod gaps;
 mod missing_topics;
 mod partition_counts;
 mod predecessors;
@@ -14,13 +15,15 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::{
-    ClientKind, Cluster, Consumer, ConsumerOptions, ConsumerRecord, Pattern, Rebalance, TopicPartition,
+    ClientKind, Cluster, Consumer, ConsumerOptions, ConsumerRecord, OffsetReset, Pattern, Rebalance,
+    TopicPartition,
 };
 use connect_api::erased::AnySinkTask;
 use connect_api::{Error, Regex, Result, SinkContext, SinkRecord, SinkRequest};
 use tokio::time::{Instant, sleep, timeout};
 
 use dead_letters::DeadLetters;
+use gaps::Gaps;
 use missing_topics::Topics;
 use partition_counts::CurrentPartitions;
 use predecessors::Predecessors;
@@ -38,6 +41,8 @@ const IDLE_AFTER: Duration = Duration::from_secs(10);
 /// The shares of the time for a stop, in percent, at which the task gives up its commit, and its leaving the group.
 const WORK_ENDS: u32 = 85;
 const LEAVING_ENDS: u32 = 97;
+/// The delay before a failed read or check is repeated.
+const READ_BACKOFF: Duration = Duration::from_millis(500);
 /// The longest wait. It keeps instants from overflowing.
 const WAIT_MAX: Duration = Duration::from_secs(86_400);
 
@@ -49,6 +54,15 @@ struct Sink<'a> {
     pipeline: Pipeline,
     dead_letters: Option<DeadLetters<'a>>,
     progress: Progress,
+    gaps: Gaps<'a>,
+    /// The partitions that are not read until `gaps` has checked them.
+    unchecked: BTreeSet<TopicPartition>,
+    /// Those of them that are newly assigned.
+    opened: BTreeSet<TopicPartition>,
+    /// Set while that check fails.
+    failing_check: Option<RetriedStep>,
+    /// Since when a pause or a retry keeps the task from reading.
+    blocked_since: Option<Instant>,
     /// The records that the sink has not accepted yet.
     batch: Vec<SinkRecord>,
     /// The delay that the sink has asked for.
@@ -92,8 +106,16 @@ pub async fn run(run: &TaskRun<'_>) -> Result<()> {
     })
 }
 
-/// The predecessors are unknown if the user has set a client id, because all tasks have that one.
-fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Cluster, Option<Predecessors>)> {
+struct Subscription {
+    consumer: Consumer,
+    offset_reset: OffsetReset,
+    /// A client with the consumer's settings and its own connections.
+    cluster: Cluster,
+    /// Unknown if the user has set a client id, because all tasks have that one.
+    predecessors: Option<Predecessors>,
+}
+
+fn subscribe(run: &TaskRun<'_>) -> Result<Subscription> {
     let (config, group) = (run.connector, run.connector.group_id());
     run.instance.meter.update(|totals| totals.consumer_group = Some(run.instance.scrub(&group)));
     let client_id = format!("connector-consumer-{}", run.id);
@@ -103,6 +125,7 @@ fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Cluster, Option<Predecessor
     properties.insert("group.id".to_owned(), group.clone());
     let options = ConsumerOptions::from_properties(&properties)?;
     let heartbeat_interval = options.config.heartbeat_interval;
+    let offset_reset = options.config.offset_reset;
     let mut consumer = Consumer::with_options(clients::cluster(&properties)?, options);
     let topics = match config.common.list("topics") {
         [] => {
@@ -125,11 +148,9 @@ fn subscribe(run: &TaskRun<'_>) -> Result<(Consumer, Cluster, Option<Predecessor
     consumer.take_rebalances();
     let cluster = clients::cluster(&properties)?;
     let has_own_id = properties.get("client.id") == Some(&client_id);
-    Ok((
-        consumer,
-        cluster.clone(),
-        has_own_id.then_some(Predecessors { cluster, group, client_id, heartbeat_interval }),
-    ))
+    let predecessors =
+        has_own_id.then(|| Predecessors { cluster: cluster.clone(), group, client_id, heartbeat_interval });
+    Ok(Subscription { consumer, offset_reset, cluster, predecessors })
 }
 
 fn after(delay: Duration) -> Instant {
@@ -141,12 +162,12 @@ impl<'a> Sink<'a> {
         let class =
             run.connector.plugin.sink().ok_or_else(|| Error::config("The connector is not a sink."))?;
         let pipeline = Pipeline::new(run)?;
-        let (consumer, cluster, predecessors) = subscribe(run)?;
+        let Subscription { consumer, offset_reset, cluster, predecessors } = subscribe(run)?;
         let dead_letters = DeadLetters::open(run).await?;
         let can_report = dead_letters.is_some() || run.tolerance.logs;
         let gauges = run.instance.meter.new_gauges(run.instance.health.of_run());
         let context = SinkContext::new(run.id.connector.as_str().into(), run.id.task, gauges, can_report)
-            .with_partition_counts(Rc::new(CurrentPartitions(cluster)));
+            .with_partition_counts(Rc::new(CurrentPartitions(cluster.clone())));
         let task = class.start_task(&run.config, context.clone()).await?;
         if let Some(predecessors) = predecessors {
             predecessors.remove_in_background().await;
@@ -159,6 +180,11 @@ impl<'a> Sink<'a> {
             pipeline,
             dead_letters,
             progress: Progress::default(),
+            gaps: Gaps::new(run, cluster, offset_reset),
+            unchecked: BTreeSet::new(),
+            opened: BTreeSet::new(),
+            failing_check: None,
+            blocked_since: None,
             batch: Vec::new(),
             retry_delay: None,
             retries: Retries::default(),
@@ -200,10 +226,13 @@ impl<'a> Sink<'a> {
                 active_at = now;
             }
             instance.report(if is_paused { State::Paused } else { State::Running });
+            instance.until_stop(self.check_gaps(is_paused)).await;
             self.pause_consumer(is_paused);
+            let check_at = self.failing_check.as_ref().map(|_| now + READ_BACKOFF);
             let idle_at = Some(active_at + IDLE_AFTER).filter(|time| *time > now);
             self.consumer.set_idle(idle_at.is_none());
-            let times = [self.retry_at, tick_at, Some(self.commit_at), idle_at].into_iter().flatten();
+            let times =
+                [self.retry_at, tick_at, Some(self.commit_at), idle_at, check_at].into_iter().flatten();
             let wait = times
                 .filter(|_| !is_paused)
                 .min()
@@ -213,6 +242,13 @@ impl<'a> Sink<'a> {
                 records = self.poll(wait) => records?,
                 _ = instance.wished(|new| new.stop.is_some() || new.target != wish.target) => Vec::new(),
             };
+            for (partition, reset) in self.consumer.take_resets() {
+                self.gaps.on_reset(&partition, &reset);
+                self.progress.on_reset(&partition, reset.to);
+                if reset.is_topic_recreated {
+                    self.unchecked.insert(partition);
+                }
+            }
             let rebalances = self.consumer.take_rebalances();
             if !records.is_empty() || !rebalances.is_empty() {
                 active_at = Instant::now();
@@ -220,6 +256,47 @@ impl<'a> Sink<'a> {
             self.on_rebalances(rebalances).await?;
             self.deliver(records).await?;
         }
+    }
+
+    /// Checks newly assigned partitions, and all of them after a long time without reading.
+    async fn check_gaps(&mut self, is_paused: bool) {
+        if is_paused || self.retry_at.is_some() {
+            self.blocked_since.get_or_insert_with(Instant::now);
+            return;
+        }
+        if self.blocked_since.take().is_some_and(|since| since.elapsed() > IDLE_AFTER) {
+            self.unchecked.extend(self.progress.partitions());
+        }
+        if !self.unchecked.is_empty() {
+            let positions = self.unchecked.iter().map(|partition| {
+                (
+                    partition.clone(),
+                    self.consumer.position(partition).filter(|_| self.progress.has_begun(partition)),
+                )
+            });
+            match Box::pin(self.gaps.check(positions.collect())).await {
+                Err(error) if error.is_retriable() => {
+                    let cause = format_args!("Could not read from Kafka: {error}");
+                    self.run.instance.health.retrying(&mut self.failing_check, cause);
+                    return;
+                }
+                // Some services that speak Kafka's protocol lack these requests, and the sink works without them.
+                Err(error) => self.context.health().warn(
+                    "worker.gaps",
+                    format_args!("Could not check whether the sink has missed records: {error}"),
+                ),
+                Ok(()) => {}
+            }
+        }
+        let recreated = self.gaps.take_recreated();
+        for partition in std::mem::take(&mut self.opened) {
+            if recreated.contains(&*partition.topic) {
+                self.consumer.seek(&partition, 0);
+                self.progress.seek(&partition, 0);
+            }
+        }
+        self.unchecked.clear();
+        self.failing_check = None;
     }
 
     async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>> {
@@ -230,7 +307,7 @@ impl<'a> Sink<'a> {
                 self.run.instance.warn(format_args!("Could not read from Kafka, and retries: {error}"));
                 let cause = format_args!("Could not read from Kafka: {error}");
                 self.run.instance.health.retrying(&mut self.failing_read, cause);
-                sleep(Duration::from_millis(500)).await;
+                sleep(READ_BACKOFF).await;
                 Ok(Vec::new())
             }
             outcome => {
@@ -246,6 +323,8 @@ impl<'a> Sink<'a> {
                 Rebalance::Assigned(partitions) if partitions.is_empty() => {}
                 Rebalance::Assigned(partitions) => {
                     self.progress.assign(&partitions);
+                    self.unchecked.extend(partitions.iter().cloned());
+                    self.opened.extend(partitions.iter().cloned());
                     self.task.open(&partitions).await?;
                     self.serve_requests().await?;
                 }
@@ -263,6 +342,7 @@ impl<'a> Sink<'a> {
         let committed = if may_commit { self.commit(partitions, true).await } else { Ok(()) };
         self.progress.remove(partitions);
         self.drop_from_batch(|partition| partitions.contains(partition));
+        self.unchecked.retain(|partition| !partitions.contains(partition));
         self.paused.retain(|partition| !partitions.contains(partition));
         worse(committed, self.task.close(partitions).await)
     }
@@ -275,7 +355,12 @@ impl<'a> Sink<'a> {
     fn pause_consumer(&mut self, is_paused: bool) {
         let wanted = match is_paused || self.retry_at.is_some() {
             true => self.consumer.assignment().cloned().collect(),
-            false => self.paused_by_sink.iter().filter(|one| self.progress.has(one)).cloned().collect(),
+            false => self
+                .paused_by_sink
+                .union(&self.unchecked)
+                .filter(|one| self.progress.has(one))
+                .cloned()
+                .collect(),
         };
         for partition in self.paused.symmetric_difference(&wanted) {
             self.consumer.pause(partition, wanted.contains(partition));

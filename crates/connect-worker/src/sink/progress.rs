@@ -32,6 +32,11 @@ impl Progress {
         self.0.contains_key(partition)
     }
 
+    /// Whether the task has read, committed or chosen an offset of the partition.
+    pub fn has_begun(&self, partition: &TopicPartition) -> bool {
+        self.0.get(partition).is_some_and(|state| state.rewind.is_some())
+    }
+
     pub fn partitions(&self) -> Vec<TopicPartition> {
         self.0.keys().cloned().collect()
     }
@@ -52,6 +57,14 @@ impl Progress {
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) {
         if let Some(state) = self.0.get_mut(partition) {
             (state.rewind, state.held) = (Some(offset), None);
+        }
+    }
+
+    /// The log no longer has the consumer's position. A rewind to a later offset of the old log would skip new records.
+    pub fn on_reset(&mut self, partition: &TopicPartition, offset: i64) {
+        if let Some(state) = self.0.get_mut(partition) {
+            state.rewind = state.rewind.map(|rewind| rewind.min(offset));
+            state.committed = None;
         }
     }
 

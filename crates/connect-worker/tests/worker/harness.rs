@@ -99,7 +99,7 @@ impl TestWorker {
     /// Starts the only task of a connector, and returns the connector's config.
     pub fn run(&self, name: &str, config: &str) -> Properties {
         let config = properties(&format!("name={name}\n{config}"));
-        self.start_task(&task(name), &config, &config, TargetState::Started);
+        self.start_task(&task(name), &config, &config, TargetState::Started, Default::default());
         config
     }
 

@@ -30,7 +30,7 @@ async fn a_sink_gets_each_record_in_order_through_retries_pauses_and_rebalances(
     assert_eq!((worker.metrics_of("steady").records_in, stored("steady").len()), (metrics.records_in, 30));
     worker.set_target_state("steady", TargetState::Started);
     let second = TaskId { task: 1, ..task("steady") };
-    worker.start_task(&second, &config, &config, TargetState::Started);
+    worker.start_task(&second, &config, &config, TargetState::Started, Default::default());
     write("steady", &texts(40..50)).await;
     worker.stop_task(&task("steady")).await;
     worker.until_offset(&config, 50).await;

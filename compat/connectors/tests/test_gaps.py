@@ -1,0 +1,104 @@
+"""The worker tells every sink's operator of the records that the sink has missed."""
+
+import time
+
+import pytest
+
+from harness.process import until
+from harness.worker import STRING, Worker
+
+
+class Sink:
+    """A file sink that has read and committed one record."""
+
+    def __init__(self, kafka, worker, name, folder, topic_config=None):
+        self.kafka, self.worker, self.name, self.file = kafka, worker, name, folder / "out"
+        kafka.create(name, config=topic_config)
+        config = {"connector.class": "FileStreamSink", "file": self.file, "topics": name}
+        config |= {"consumer.override.allow.auto.create.topics": False}
+        worker.put(name, config | {"key.converter": STRING, "value.converter": STRING})
+        self.receives("first")
+
+    def receives(self, value):
+        self.kafka.produce(self.name, [(value, value)], partition=0)
+        until(value, lambda: self.file.exists() and value in self.file.read_text())
+        end = {"kafka_offset": self.kafka.records(self.name)[-1].offset() + 1}
+        path = f"/connectors/{self.name}/offsets"
+        until("the commit", lambda: end in [it["offset"] for it in self.worker.ask("GET", path)["offsets"]])
+
+    def expire_read_records(self):
+        self.kafka.delete_records(self.name)
+
+    def expire_unread_records(self):
+        self.kafka.produce(self.name, [("key", "lost")] * 7)
+        self.kafka.delete_records(self.name)
+
+    def recreate(self):
+        self.kafka.delete(self.name)
+        self.kafka.create(self.name)
+
+    def expire_offsets(self):
+        admin = self.kafka.admin()
+        group = f"connect-{self.name}"
+        admin.delete_consumer_groups([group])[group].result()
+
+    def reset_offsets(self):
+        self.worker.ask("DELETE", f"/connectors/{self.name}/offsets")
+
+    def add_partitions(self):
+        self.kafka.add_partitions(self.name, 3)
+
+
+@pytest.mark.parametrize(
+    ("events", "expected"),
+    [
+        ([Sink.expire_unread_records], "up to 7 records"),
+        ([Sink.recreate], "recreated"),
+        ([Sink.expire_unread_records, Sink.expire_offsets], "have expired"),
+        ([Sink.expire_read_records], None),
+        pytest.param([Sink.add_partitions], "more partitions", marks=pytest.mark.full),
+        pytest.param([Sink.expire_offsets], None, marks=pytest.mark.full),
+        pytest.param([Sink.expire_read_records, Sink.reset_offsets], None, marks=pytest.mark.full),
+    ],
+)
+def test_what_happens_while_a_sink_is_stopped(events, expected, kafka, worker, name, folder):
+    sink = Sink(kafka, worker, name, folder)
+    worker.stop_connector(name)
+    for event in events:
+        event(sink)
+    worker.resume(name)
+    sink.receives("last")
+    complaints = worker.complaints(name)
+    assert (len(complaints) == 1 and expected in complaints[0]) if expected else not complaints, complaints
+
+
+@pytest.mark.full
+def test_a_gap_outlasts_its_worker_until_the_operator_restarts_the_task(kafka, name, folder):
+    with Worker(folder / "worker", kafka, name) as worker:
+        sink = Sink(kafka, worker, name, folder)
+        sink.recreate()
+        sink.receives("second")
+        for end in [worker.stop, worker.kill]:
+            end()
+            worker.start()
+            sink.receives(end.__name__)
+            assert "recreated" in " ".join(worker.complaints(name))
+        worker.ask("POST", f"/connectors/{name}/tasks/0/restart")
+        sink.receives("last")
+        assert not worker.complaints(name)
+
+
+@pytest.mark.full
+def test_compaction_removes_a_tombstone_that_the_sink_has_not_read(kafka, worker, name, folder):
+    compacted = {"cleanup.policy": "compact", "delete.retention.ms": 100, "segment.ms": 100}
+    Sink(kafka, worker, name, folder, compacted | {"min.cleanable.dirty.ratio": 0})
+    worker.stop_connector(name)
+    kafka.produce(name, [("first", None)])
+
+    def is_removed():
+        kafka.produce(name, [(str(time.time()), "rolls the segment")])
+        return all(record.key() != b"first" for record in kafka.records(name))
+
+    until("the compaction", is_removed)
+    worker.resume(name)
+    worker.warning(name, "missed tombstones")
