@@ -15,6 +15,7 @@ from generators.types import FORMS, READERS, Type
 from systems.sql import Database
 
 NAMES = ["plain", "MiXed", "two words", "select", 'a"b', "a`b", "it's", "größe", "列", "1st", "a-b", "100%", "a\\b"]
+POSTGRES_SESSION = "set timezone = 'UTC'; set datestyle = 'ISO'; set extra_float_digits = 1"
 
 
 @dataclasses.dataclass
@@ -39,7 +40,7 @@ def session(database: Database) -> Iterator[Any]:
             yield file.cursor()
         return
     with contextlib.closing(server.connect(database.name)) as connection, connection.cursor() as cursor:
-        cursor.execute("set time_zone = '+00:00'" if database.kind == "mysql" else "set timezone = 'UTC'")
+        cursor.execute("set time_zone = '+00:00'" if database.kind == "mysql" else POSTGRES_SESSION)
         yield cursor
 
 
@@ -160,8 +161,9 @@ class Table:
             return f"{name} is null, {reader}"
 
         with session(database) as cursor:
+            # The limit overrides the server's sql_select_limit.
             cursor.execute(
-                f"select n, {', '.join(map(read, self.columns))} from {quote(database, self.name)} order by n"
+                f"select n, {', '.join(map(read, self.columns))} from {quote(database, self.name)} order by n limit 99999"
             )
             return list(cursor.fetchall())
 

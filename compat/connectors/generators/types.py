@@ -29,8 +29,9 @@ def _bits(value: Any) -> int:
 
 
 def _moment(text: str) -> str:
-    """Without the offset of UTC, and without zeros at the end of the fraction."""
-    return re.sub(r"\.0+\b|(\.\d*[1-9])0+\b", lambda found: found[1] or "", text.replace("+00", ""))
+    """Without the offset of UTC, zeros at the end of the fraction, and the midnight of a date."""
+    short = re.sub(r"\.0+\b|(\.\d*[1-9])0+\b", lambda found: found[1] or "", text.replace("+00", ""))
+    return short.removesuffix(" 00:00:00")
 
 
 def _shape(text: str) -> object:
