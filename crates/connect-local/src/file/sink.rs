@@ -7,7 +7,7 @@ use std::path::Path;
 
 use connect_api::{
     Config, ConfigDef, Error, Health, KAFKA_VERSION, Key, Result, SinkConnector, SinkContext,
-    SinkOffsetChanges, SinkRecord, SinkTask, Value,
+    SinkOffsetChanges, SinkRecord, SinkTask, Value, values,
 };
 
 use super::file_name;
@@ -69,7 +69,11 @@ impl SinkTask for FileSinkTask {
         for record in records {
             match &record.record.value.value {
                 Value::String(text) => self.buffer.extend_from_slice(text.as_bytes_ref()),
-                other => write!(self.buffer, "{other}")?,
+                other => {
+                    let text = "Times are written without their milliseconds. Format them with the transform TimestampConverter.";
+                    self.health.count_loss("file times", values::has_milliseconds(other).into(), text);
+                    write!(self.buffer, "{other}")?;
+                }
             }
             self.buffer.push(b'\n');
         }

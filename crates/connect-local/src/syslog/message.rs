@@ -63,7 +63,14 @@ fn parse(text: &str, now_ms: i64) -> Option<Message<&str>> {
         (12, 1) => now.year as i32 + 1,
         _ => now.year as i32,
     };
-    syslog_loose::parse_message_with_year_exact(text, year, Variant::Either).ok()
+    let mut message = syslog_loose::parse_message_with_year_exact(text, year, Variant::Either).ok()?;
+    // The parser drops the blanks at the end.
+    if !message.msg.is_empty()
+        && let Some(header) = text.trim_end().strip_suffix(message.msg)
+    {
+        message.msg = &text[header.len()..];
+    }
+    Some(message)
 }
 
 fn set_syslog_fields(message: &Message<&str>, set: &mut impl FnMut(&str, Value)) {

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use connect_api::testing::{SinkTest, SourceTest, run};
-use connect_api::{Data, Record};
+use connect_api::{Data, Record, Value};
 use connect_local::{FileSink, FileSource};
 
 use crate::{append, assert_warnings, values};
@@ -190,6 +190,10 @@ fn the_sink_ends_an_unfinished_line_and_appends() {
         sink.restart().await.unwrap();
         assert_eq!(sink.committed("t", 0), Some(3));
         assert_eq!(fs::read_to_string(&path).unwrap(), "torn\né\nnull\n7\n");
+        for (millis, warnings) in [(1000, 0), (1001, 1)] {
+            sink.put([Record::new("t".into(), Data::schemaless(Value::Timestamp(millis)))]).await.unwrap();
+            assert_eq!(sink.warnings().len(), warnings);
+        }
     });
 }
 

@@ -63,9 +63,9 @@ fn a_datagram_is_one_message() {
         let (mut source, port) = start(&[("syslog.listener", "UDP")]).await.unwrap();
         UdpSocket::bind((HOST, 0))
             .unwrap()
-            .send_to(b"<13>Oct 11 22:14:15 web app: a\nb\n", (HOST, port))
+            .send_to(b"<13>Oct 11 22:14:15 web app: a\nb \n", (HOST, port))
             .unwrap();
-        assert_eq!(fields(&source.take(1).await.unwrap()[0], "host message"), "web|a\nb");
+        assert_eq!(fields(&source.take(1).await.unwrap()[0], "host message"), "web|a\nb ");
     });
 }
 
