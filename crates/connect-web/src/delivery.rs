@@ -32,8 +32,6 @@ pub struct Delivery {
     /// `errors.tolerance=all`
     tolerates: bool,
     retry: Retry,
-    /// The records that were skipped with a warning.
-    skipped: u64,
     /// The offsets in the current `put` that are written or skipped.
     done: BTreeMap<TopicPartition, BTreeSet<i64>>,
 }
@@ -42,7 +40,7 @@ impl Delivery {
     pub fn new(config: &Config, context: SinkContext, retry: Retry) -> Delivery {
         let tolerance = config.originals().get("errors.tolerance");
         let tolerates = tolerance.is_some_and(|word| word.trim().eq_ignore_ascii_case("all"));
-        Delivery { context, tolerates, retry, skipped: 0, done: BTreeMap::new() }
+        Delivery { context, tolerates, retry, done: BTreeMap::new() }
     }
 
     pub fn is_done(&self, record: &SinkRecord) -> bool {
@@ -82,13 +80,14 @@ impl Delivery {
         }
         if behavior == Behavior::Warn {
             tracing::warn!("The connector {} skips a record. {error}", self.context.connector);
-            self.skipped += 1;
+        }
+        if behavior != Behavior::Fail {
             // The error may quote data, so only the log has it.
             let text = format_args!(
-                "The sink has skipped records that it cannot write: {} so far, the last at offset {} of {}. The log has the causes.",
-                self.skipped, record.origin.offset, record.origin.partition
+                "The sink has skipped records that it cannot write, the first at offset {} of {}. The log has the causes, unless the behavior is ignore.",
+                record.origin.offset, record.origin.partition
             );
-            self.context.health().warn("skipped", text);
+            self.context.health().count_loss("skipped", 1, text);
         }
         if self.tolerates {
             let reported = self.context.report(record, error);

@@ -25,6 +25,8 @@ pub struct Action<'a> {
     pub id: Option<String>,
     pub version: Option<i64>,
     pub lines: Vec<u8>,
+    /// The time of a data stream has replaced another value in the document.
+    pub replaces_time: bool,
 }
 
 impl Settings {
@@ -94,6 +96,7 @@ impl<'a> Action<'a> {
             id,
             version,
             lines: Vec::new(),
+            replaces_time: false,
         }))
     }
 
@@ -109,7 +112,7 @@ impl<'a> Action<'a> {
         })?;
         let timestamp = record.timestamp.map_or(Value::Null, Value::Int64);
         if let Some(stream) = &settings.stream {
-            set_time(&mut members, stream, &timestamp);
+            self.replaces_time = set_time(&mut members, stream, &timestamp);
         }
         let is_update = self.operation == Operation::Update;
         self.lines.extend(if is_update { r#"{"doc_as_upsert":true,"doc":"# } else { "" }.bytes());
@@ -156,6 +159,7 @@ fn id_of_key(key: &Value) -> Result<String> {
         Value::String(text) if text.is_empty() => {
             Err(Error::data("Key is used as document id and can not be empty."))
         }
+        Value::Decimal(number) if number.scale() == 0 => Ok(number.to_string()),
         _ if key.as_str().is_some() || key.as_i64().is_some() => Ok(key.to_string()),
         _ => Err(Error::data(format_args!(
             "Only a string or an integer is supported as the document id. {advice}."
@@ -163,10 +167,13 @@ fn id_of_key(key: &Value) -> Result<String> {
     }
 }
 
-fn set_time<'a>(members: &mut Vec<Member<'a>>, stream: &'a Stream, timestamp: &'a Value) {
+/// Returns whether the field had another value.
+fn set_time<'a>(members: &mut Vec<Member<'a>>, stream: &'a Stream, timestamp: &'a Value) -> bool {
     let own = |name: &String| members.iter().find(|member| member.0 == name && !member.2.is_null());
     let (_, schema, time) =
         stream.time_sources.iter().find_map(own).copied().unwrap_or(("", None, timestamp));
+    let replaces = own(&stream.time_field).is_some_and(|member| member.2 != time);
     members.retain(|member| member.0 != stream.time_field);
     members.push((&stream.time_field, schema, time));
+    replaces
 }

@@ -65,7 +65,8 @@ impl Document<'_> {
             Value::Bytes(_) => self.string(&value.to_string())?,
             Value::Float32(number) if !number.is_finite() => self.string(&value.to_string())?,
             Value::Float64(number) if !number.is_finite() => self.string(&value.to_string())?,
-            Value::Decimal(decimal) if self.style == Style::Converter => {
+            // Without a schema, it is a long number from JSON.
+            Value::Decimal(decimal) if self.style == Style::Converter && schema.is_some() => {
                 self.value(None, &Value::Bytes(decimal.to_bytes().into()))?;
             }
             Value::Date(number) | Value::Time(number) => write!(self.out, "{number}")?,

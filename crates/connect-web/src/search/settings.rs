@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use connect_api::{Config, ConfigDef, ConfigError, Error, Key, Result};
+use connect_api::{Config, ConfigDef, ConfigError, Error, Key, Names, Result};
 
 use crate::delivery::Behavior;
 use crate::keys::{choice, count, group, list, number, secret, switch, text, word};
@@ -116,7 +116,7 @@ impl Settings {
         Ok(())
     }
 
-    /// About an old key, and about topics that a key names and the sink does not read.
+    /// About an old key, shared indices, and topics that a key names and the sink does not read.
     pub fn warnings(&self, config: &Config) -> Vec<String> {
         let mut warnings = Vec::new();
         if !self.renamed.is_empty() {
@@ -130,6 +130,11 @@ impl Settings {
             return warnings;
         }
         let read: BTreeSet<&str> = read.split(',').map(str::trim).collect();
+        // Two tasks would each see only one of the topics.
+        let mut indices = Names::default();
+        for topic in &read {
+            warnings.extend(self.collision(&mut indices, topic, &self.index_of(topic).unwrap_or_default()));
+        }
         let renamed: Vec<String> = self.renamed.keys().cloned().collect();
         for (key, topics) in [
             (INDEX_MAP, &renamed),
@@ -143,6 +148,21 @@ impl Settings {
             }
         }
         warnings
+    }
+
+    /// The warning if another topic has the same index only because of [`index_name`].
+    pub fn collision(&self, indices: &mut Names, topic: &str, index: &str) -> Option<String> {
+        let is_derived = matches!(&self.naming, Naming::Pattern(pattern) if pattern.contains("${topic}"));
+        if !is_derived || self.renamed.contains_key(topic) {
+            return None;
+        }
+        let other = indices.claim(index, topic)?;
+        Some(format!(
+            "The topics {} and {} share the index '{index}', where documents with the same id replace each other. Give \
+             them different names, or the same name, with the transform RegexRouter.",
+            topic.min(other),
+            topic.max(other)
+        ))
     }
 
     pub fn index_of(&self, topic: &str) -> Result<String> {

@@ -2,10 +2,12 @@
 //! each record, so every offset behind it is safe to commit.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use connect_api::{
-    Config, Error, ErrorKind, Gauge, Result, SinkContext, SinkOffsets, SinkRecord, TopicPartition, Type,
+    Config, Error, ErrorKind, Gauge, Names, Result, SinkContext, SinkOffsets, SinkRecord, TopicPartition,
+    Type,
 };
 
 use super::action::{Action, Operation};
@@ -27,8 +29,9 @@ pub struct Writer {
     settings: Settings,
     server: Server,
     delivery: Delivery,
-    /// The indices that exist, and whether their mappings are checked.
-    prepared: BTreeSet<(String, bool)>,
+    /// The topics whose indices exist, and whether their mappings are checked.
+    prepared: BTreeSet<(Arc<str>, bool)>,
+    indices: Names,
     /// The `Retry-After` of the last answer.
     retry_after: Option<Duration>,
     replays: Replays,
@@ -48,6 +51,7 @@ impl Writer {
             server,
             delivery,
             prepared,
+            indices: Names::default(),
             retry_after,
             replays,
             conflicts,
@@ -111,8 +115,11 @@ impl Writer {
             .schema
             .as_ref()
             .filter(|schema| schema.kind() == Type::Struct && style != Style::Converter);
-        let entry = (action.index.clone(), schema.is_some());
+        let entry = (record.topic.clone(), schema.is_some());
         if !self.prepared.contains(&entry) {
+            if let Some(text) = self.settings.collision(&mut self.indices, &record.topic, &action.index) {
+                self.delivery.context.health().warn(&text, &text);
+            }
             self.server
                 .prepare(&self.settings, &action.index, schema.map(|schema| mapping(schema, style)))
                 .await?;
@@ -174,7 +181,7 @@ impl Writer {
                 (outcome, _) => outcome,
             };
             match outcome {
-                Outcome::Done => self.delivery.finish(action.record),
+                Outcome::Done => self.on_written(action),
                 Outcome::Conflict(version) => self.on_conflict(action, version)?,
                 Outcome::Malformed(reason) => {
                     let error =
@@ -200,6 +207,14 @@ impl Writer {
             self.delivery.note_success();
         }
         busy.map_or(Ok(()), Err)
+    }
+
+    fn on_written(&mut self, action: &Action<'_>) {
+        if action.replaces_time {
+            let text = "Documents have lost their own @timestamp. To keep it, name it first in data.stream.timestamp.field.";
+            self.delivery.context.health().count_loss("timestamp", 1, text);
+        }
+        self.delivery.finish(action.record);
     }
 
     fn on_conflict(&mut self, action: &Action<'_>, version: Option<i64>) -> Result<()> {
@@ -240,7 +255,7 @@ impl Writer {
                 // When the topic has grown, a restart would take this conflict and all later ones for a replay.
                 return Err(Error::failed(text).permanent());
             }
-            self.delivery.context.health().warn(&format!("conflict {partition}"), text);
+            self.delivery.context.health().report_gap(&format!("conflict {partition}"), text);
             self.replays.forget(&[partition]);
         }
         Ok(())

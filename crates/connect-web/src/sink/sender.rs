@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use connect_api::{Bytes, Config, Error, Result, SinkContext, SinkRecord, TopicPartition};
+use connect_api::{Bytes, Config, Error, Result, SinkContext, SinkRecord, TopicPartition, values};
 use http_client::http::Method;
 
-use super::plan::{Head, Plan};
+use super::plan::{Format, Head, Plan};
 use super::reporter::Reporter;
 use crate::delivery::{Behavior, Delivery, place_of};
 use crate::transport::Response;
@@ -140,7 +140,7 @@ impl Sender {
                 let text = format_args!(
                     "behavior.on.error has dropped records for a fault of the server: {error}. Set it to fail to keep them."
                 );
-                self.delivery.context.health().warn("dropped", text);
+                self.delivery.context.health().count_loss("dropped", batch.records.len() as u64, text);
             }
             return self.give_up(&batch.records, &error, response.as_ref()).await;
         }
@@ -155,7 +155,13 @@ impl Sender {
     async fn finish(&mut self, records: &[&SinkRecord], response: &Response) -> Result<()> {
         self.delivery.note_success();
         self.report(records, None, Some(response)).await?;
-        records.iter().for_each(|record| self.delivery.finish(record));
+        for record in records {
+            if self.plan.format == Format::Text && values::has_milliseconds(&record.record.value.value) {
+                let text = "Times are sent without their milliseconds. Set request.body.format=json.";
+                self.delivery.context.health().count_loss("body times", 1, text);
+            }
+            self.delivery.finish(record);
+        }
         Ok(())
     }
 
