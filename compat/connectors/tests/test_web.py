@@ -232,3 +232,56 @@ def test_the_webhook_answers_after_the_commit(kafka, name, folder):
         assert call(port, "POST", "/", b"1", TOKEN)[0] == 200
         worker.kill()
         assert kafka.records(name, 1, seconds=30)[0].value() == b"1"
+
+
+def test_long_numbers_keep_their_digits_in_values_offsets_and_keys(kafka, worker, name):
+    long = "123456789012345678901234567891"
+    body = f'{{"id":{long},"price":0.{long}}}'.encode()
+    with Mock(lambda it: (200, b"[]" if it.query["after"] else body, {})) as mock:
+        config = {"url": mock.url + "/?after=${offset}", "http.offset.mode": "CHAINING", "topic.name.pattern": name}
+        worker.put(f"{name}-poll", POLL | JSON | config | {"http.offset.json.pointer": "/id"})
+        assert mock.wait(2)[1].query["after"] == long
+        assert values(kafka, name, 1) == [body]
+    config = {"webhook.value.format": "json", "webhook.key.json.pointer": "/id", "webhook.headers": "city"}
+    assert call(webhook(worker, name, JSON | config), "POST", "/", body, TOKEN | {"City": "Köln"})[0] == 200
+    record = kafka.records(name, 2)[1]
+    assert (record.key().decode(), record.value()) == (long, body)
+    worker.warning(name, "bytes that are not UTF-8")
+
+
+@pytest.mark.full
+def test_the_source_reads_ties_across_pages_and_reports_a_page_of_them(kafka, worker, name):
+    items = [{"id": id, "at": at} for id, at in enumerate([1, 1, 2, 2, 3, 4, 4])]
+    with Mock(lambda it: (200, [item for item in items if item["at"] > int(it.query["at"] or 0)][:3], {})) as mock:
+        config = {"url": mock.url + "/?at=${offset}&limit=3", "http.offset.mode": "CHAINING"}
+        worker.put(name, POLL | JSON | config | {"http.offset.json.pointer": "/at", "topic.name.pattern": name})
+        mock.wait(10)
+        assert [json.loads(value) for value in values(kafka, name, 7)] == items
+        assert not worker.jobs(name)[1].get("warnings")
+        items.extend([{"at": 5}] * 4)
+        worker.warning(name, "had the same offset")
+
+
+def test_the_search_sink_reports_shared_indices_and_what_it_drops(kafka, worker, name):
+    long = b"123456789012345678901234567891"
+    kafka.produce(f"{name}-a", [("1", b'{"@timestamp":1,"n":%s}' % long)])
+    kafka.produce(f"{name}-A", [("1", "{}"), ("2", "[]")])
+    with Mock(lambda it: (200, {"items": [{"create": {"status": 201}}] * (it.body.count(b"\n") // 2)}, {})) as mock:
+        config = {"connector.class": "ElasticsearchSinkConnector", "connection.url": mock.url, "schema.ignore": True}
+        config |= JSON | {"data.stream.type": "logs", "data.stream.dataset": "d"}
+        listed = config | {"topics": f"{name}-a,{name}-A"}
+        assert "share the index" in worker.validation_warnings(listed)
+        assert not worker.validation_warnings(listed | {"data.stream.namespace": "all"})
+        worker.put(name, config | {"topics.regex": f"{name}-.", "behavior.on.malformed.documents": "ignore"})
+        for text in ["share the index", "lost their own @timestamp", "has skipped records"]:
+            worker.warning(name, text)
+        assert any(b'"n":' + long in request.body for request in mock.requests)
+
+
+@pytest.mark.full
+def test_the_sink_counts_times_that_lose_their_milliseconds(kafka, worker, name):
+    schema = {"type": "int64", "name": "org.apache.kafka.connect.data.Timestamp"}
+    kafka.produce(name, [(None, json.dumps({"schema": schema, "payload": millis})) for millis in [1000, 1001]])
+    with Mock() as mock:
+        worker.put(name, SINK | {"topics": name, "http.api.url": mock.url})
+        worker.warning(name, "request.body.format=json. Count so far: 1.")

@@ -5,12 +5,14 @@ use std::time::{Duration, Instant};
 use aws_lc_rs::hmac;
 use axum::http::{HeaderMap, HeaderValue};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use connect_api::{Data, Record, SinkConnector, SourceConnector};
+use connect_api::{Data, Health, Record, SinkConnector, SourceConnector};
 use percent_encoding::percent_decode_str;
 use platform::Random;
 use serde_json::{Value as Json, json};
 
+use crate::long_numbers;
 use crate::poll::paging::{MODES, Paging};
+use crate::poll::ties::Ties;
 use crate::poll::{HttpSource, values};
 use crate::search::ElasticsearchSink;
 use crate::search::action::Action;
@@ -141,13 +143,16 @@ fn every_json_object_comes_back_from_the_lines_of_its_action() {
 
 #[test]
 fn an_inferred_schema_fits_its_value() {
-    let data = values::with_schema(&json!({"a": [{"b": 1}, {"c": null}, {"b": 1.5}], "d": u64::MAX}));
+    let data = values::with_schema(
+        &json!({"a": [{"b": 1}, {"c": null}, {"b": 1.5}], "d": u64::MAX}),
+        &Health::default(),
+    );
     assert_eq!(
         data.value.to_string(),
         "Struct{a=[Struct{b=1.0}, Struct{}, Struct{b=1.5}],d=18446744073709551615}"
     );
     each_seed(500, |random| {
-        let data = values::with_schema(&json!({"a": any_json(3, random)}));
+        let data = values::with_schema(&json!({"a": any_json(3, random)}), &Health::default());
         match data.schema {
             Some(_) => data.value.as_struct().unwrap().validate().unwrap(),
             None => assert!(data.value.as_map().is_some()),
@@ -237,7 +242,11 @@ fn paging_loses_no_record_and_repeats_only_after_a_crash() {
             let items: Vec<_> =
                 (first..length.min(first + 4)).map(|number| json!({"after": number + 1})).collect();
             let page = paging
-                .page(&place, json!({"items": items, "next": (first + 4 < length).then_some(first + 4)}))
+                .page(
+                    &place,
+                    json!({"items": items, "next": (first + 4 < length).then_some(first + 4)}),
+                    &mut Ties::default(),
+                )
                 .unwrap();
             let kept = if crashes && round < 30 { random.below(6) as usize } else { 4 };
             let is_whole = kept >= page.records.len();
@@ -256,9 +265,12 @@ fn paging_loses_no_record_and_repeats_only_after_a_crash() {
 #[test]
 fn a_long_cursor_is_not_copied_without_limit() {
     let paging = paging("CURSOR_PAGINATION");
-    let place = paging.page(&paging.resume(None).unwrap(), json!({"next": "a".repeat(8000)})).unwrap().next;
-    assert!(paging.page(&place, json!({"items": vec![0; 100]})).is_ok());
-    assert!(paging.page(&place, json!({"items": vec![0; 20_000]})).is_err());
+    let place = paging
+        .page(&paging.resume(None).unwrap(), json!({"next": "a".repeat(8000)}), &mut Ties::default())
+        .unwrap()
+        .next;
+    assert!(paging.page(&place, json!({"items": vec![0; 100]}), &mut Ties::default()).is_ok());
+    assert!(paging.page(&place, json!({"items": vec![0; 20_000]}), &mut Ties::default()).is_err());
 }
 
 #[test]
@@ -268,7 +280,7 @@ fn any_answer_gives_a_page_or_an_error() {
         let paging = pick(&modes, random);
         let items = json!([{"after": any_json(0, random)}, any_json(1, random)]);
         let answer = json!({"items": if random.one_in(3) { any_json(2, random) } else { items }, "next": any_json(1, random)});
-        if let Ok(page) = paging.page(&paging.resume(None).unwrap(), answer) {
+        if let Ok(page) = paging.page(&paging.resume(None).unwrap(), answer, &mut Ties::default()) {
             assert_eq!(paging.resume(Some(&page.next.stored())).unwrap(), page.next);
         }
     });
@@ -303,5 +315,51 @@ fn only_the_right_proof_is_accepted() {
         assert_eq!(accepts(&signed, &proof, &body), proof.eq_ignore_ascii_case(&digits));
         let proof = mutated("s3cret", random);
         assert_eq!(accepts(&token, &format!("Bearer {proof}"), &body), proof == "s3cret");
+    });
+}
+
+#[test]
+fn long_numbers_keep_their_digits_and_all_else_is_parsed_as_usual() {
+    each_seed(500, |random| {
+        let long = format!("-1{:020}{}7", random.next_u64(), pick(&["", "."], random));
+        let text = format!(r#"{{"a":[{},{long}],"\"{long}":{long}}}"#, any_json(2, random));
+        let json = long_numbers::parse(text.as_bytes()).unwrap();
+        assert_eq!(long_numbers::to_text(&json), text);
+        assert_eq!(values::without_schema(&json["a"][1]).to_string(), long);
+        let health = Health::default();
+        let value = values::with_schema(&json, &health).value;
+        assert!(value.as_struct().is_none_or(|fields| fields.validate().is_ok()));
+        assert_eq!(value.to_string().matches(&long).count() == 3, health.warnings().is_empty());
+        let damaged = mutate(text.as_bytes(), random);
+        assert_eq!(
+            long_numbers::parse(&damaged).ok().as_ref().map(long_numbers::to_rounded_text),
+            serde_json::from_slice::<Json>(&damaged).ok().as_ref().map(Json::to_string)
+        );
+    });
+    let health = Health::default();
+    values::with_schema(&long_numbers::parse(b"0.10000000000000001").unwrap(), &health);
+    assert!(health.warnings().is_empty());
+}
+
+#[test]
+fn records_with_equal_offsets_are_read_once_unless_they_fill_a_page() {
+    each_seed(200, |random| {
+        let mut sizes = vec![2];
+        sizes.extend((0..random.below(6)).map(|_| 1 + random.below(5) as usize));
+        let times = (1u64..).zip(&sizes).flat_map(|(time, size)| std::iter::repeat_n(time, *size));
+        let all: Vec<Json> = times.enumerate().map(|(id, time)| json!({"id": id, "after": time})).collect();
+        let paging = paging("CHAINING");
+        let mut ties = Ties::new("after=&limit=4");
+        let mut place = paging.resume(None).unwrap();
+        let mut written = Vec::new();
+        for _ in 0..20 {
+            let after = place.offset.parse().ok();
+            let items: Vec<_> = all.iter().filter(|item| item["after"].as_u64() > after).take(4).collect();
+            let page = paging.page(&place, json!({"items": items}), &mut ties).unwrap();
+            written.extend(page.records.into_iter().map(|(item, _)| item));
+            place = paging.resume(Some(&page.next.stored())).unwrap();
+        }
+        assert_eq!(written == all, sizes.iter().all(|size| *size <= 4));
+        assert_eq!(ties.has_filled_page, sizes.iter().any(|size| *size >= 4));
     });
 }

@@ -4,6 +4,7 @@ mod confluent;
 mod delivery;
 mod json_size;
 mod keys;
+mod long_numbers;
 mod poll;
 mod search;
 mod sink;

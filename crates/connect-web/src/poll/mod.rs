@@ -3,6 +3,7 @@
 mod entity;
 pub(crate) mod paging;
 mod task;
+pub(crate) mod ties;
 pub(crate) mod values;
 
 use std::collections::BTreeSet;

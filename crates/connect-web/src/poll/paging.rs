@@ -8,7 +8,9 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Config, ConfigError, Error, Result, SourceOffset};
 use serde_json::Value as Json;
 
+use super::ties::Ties;
 use crate::keys::{given, needed, word};
+use crate::long_numbers;
 
 pub const MODES: &[&str] = &["SIMPLE_INCREMENTING", "CHAINING", "CURSOR_PAGINATION"];
 const DATA: &str = "http.response.data.json.pointer";
@@ -97,7 +99,7 @@ impl Paging {
     }
 
     /// Reads the answer to the request for `place`.
-    pub fn page(&self, place: &Place, mut answer: Json) -> Result<Page> {
+    pub fn page(&self, place: &Place, mut answer: Json, ties: &mut Ties) -> Result<Page> {
         let cursor = match &self.mode {
             Mode::Cursor(pointer) => next_cursor(&answer, pointer)?,
             _ => None,
@@ -108,7 +110,7 @@ impl Paging {
             Some(Json::Array(items)) => items,
             Some(one) => vec![one],
         };
-        let mut places = self.places(place, &items)?;
+        let mut places = self.places(place, &items, ties)?;
         let mut next =
             cursor.map(Place::at).or_else(|| places.last().cloned()).unwrap_or_else(|| place.clone());
         if next.offset == place.offset {
@@ -126,7 +128,7 @@ impl Paging {
     }
 
     /// The place after each item, as far as the items tell it.
-    fn places(&self, place: &Place, items: &[Json]) -> Result<Vec<Place>> {
+    fn places(&self, place: &Place, items: &[Json], ties: &mut Ties) -> Result<Vec<Place>> {
         check_copies(&place.offset, items.len())?;
         match &self.mode {
             Mode::Cursor(_) => Ok(vec![place.clone(); items.len()]),
@@ -151,7 +153,16 @@ impl Paging {
                     }
                     safe.clone()
                 };
-                Ok((0..offsets.len()).map(&mut after).collect())
+                let mut places: Vec<Place> = (0..offsets.len()).map(&mut after).collect();
+                if let (Some(first), Some(last)) = (ties.on_page(&place.offset, &offsets), places.last_mut())
+                {
+                    let repeated = &items[first..];
+                    *last = Place {
+                        offset: offsets[first - 1].clone(),
+                        written: Some((repeated.len(), digest(repeated))),
+                    };
+                }
+                Ok(places)
             }
         }
     }
@@ -183,12 +194,15 @@ fn offset_text(value: &Json) -> Option<String> {
     match value {
         Json::String(text) if text.len() <= OFFSET_BYTES_MAX => Some(text.clone()),
         Json::Number(number) => Some(number.to_string()),
-        _ => None,
+        _ => long_numbers::digits(value).filter(|digits| digits.len() <= OFFSET_BYTES_MAX).map(str::to_owned),
     }
 }
 
+/// Long numbers count as rounded, as in the digests that older releases have stored.
 fn digest(items: &[Json]) -> String {
     let mut context = Context::new(&SHA256);
-    items.iter().for_each(|item| context.update(format!("{item},").as_bytes()));
+    items
+        .iter()
+        .for_each(|item| context.update(format!("{},", long_numbers::to_rounded_text(item)).as_bytes()));
     BASE64_STANDARD.encode(&context.finish().as_ref()[..15])
 }

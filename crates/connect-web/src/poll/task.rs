@@ -8,8 +8,10 @@ use tokio::time::{Instant, sleep_until};
 
 use super::entity::{Entity, read_all};
 use super::paging::{Page, Paging, Place};
+use super::ties::Ties;
 use super::values;
 use crate::keys::{millis, show};
+use crate::long_numbers;
 use crate::transport::shown;
 
 const WAIT_MAX: Duration = Duration::from_secs(1);
@@ -21,6 +23,7 @@ struct Polled {
     /// Why the last request has failed, if it is repeated.
     failure: Option<Error>,
     has_had_data: bool,
+    ties: Ties,
 }
 
 pub struct PollTask {
@@ -89,11 +92,11 @@ impl PollTask {
                 self.health.clear_warning(&key);
             }
         }
-        let Page { records, next } = self.paging.page(&polled.place, answer)?;
+        let Page { records, next } = polled.page(&self.paging, answer, &self.health)?;
         let Entity { topic, partition, .. } = &polled.entity;
         let record = |(json, place): (Json, Place)| {
             let data = if self.infers_schemas {
-                values::with_schema(&json)
+                values::with_schema(&json, &self.health)
             } else {
                 Data::schemaless(values::without_schema(&json))
             };
@@ -116,13 +119,36 @@ pub async fn test(config: &Config) -> Result<String> {
     if !response.is_null() && paging.lacks_data(&response) {
         return Ok("The server accepts the first request, but its response has nothing at http.response.data.json.pointer.".to_owned());
     }
-    let count = paging.page(&polled.place, response)?.records.len();
+    let count = paging.page(&polled.place, response, &mut polled.ties)?.records.len();
     Ok(format!("The server accepts the first request. Records in its response: {count}."))
 }
 
 impl Polled {
     fn new(entity: Entity, place: Place) -> Polled {
-        Polled { entity, place, due: Instant::now(), failure: None, has_had_data: false }
+        let parameters = entity.request("").map(|request| {
+            let body = request.body.unwrap_or_default();
+            format!("{} {}", request.url.query().unwrap_or_default(), String::from_utf8_lossy(&body))
+        });
+        let ties = Ties::new(&parameters.unwrap_or_default());
+        Polled { entity, place, due: Instant::now(), failure: None, has_had_data: false, ties }
+    }
+
+    fn page(&mut self, paging: &Paging, answer: Json, health: &Health) -> Result<Page> {
+        let had_filled_page = self.ties.has_filled_page;
+        let page = paging.page(&self.place, answer, &mut self.ties)?;
+        let key = format!("ties {}", self.entity.partition);
+        if self.ties.has_filled_page {
+            let text = format_args!(
+                "All records of a full page for {} had the same offset, so further ones with that offset cannot be read. \
+                 Ask for larger pages, or set http.offset.json.pointer to a unique field.",
+                self.entity.topic
+            );
+            health.report_gap(&key, text);
+        } else if had_filled_page {
+            // A larger page has shown that the earlier one was not full.
+            health.clear_warning(&key);
+        }
+        Ok(page)
     }
 
     /// After a retriable error, `due` is the time of the next try.
@@ -162,6 +188,6 @@ impl Polled {
 fn parse(body: &[u8]) -> serde_json::Result<Json> {
     match body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body).trim_ascii() {
         [] => Ok(Json::Null),
-        text => serde_json::from_slice(text),
+        text => long_numbers::parse(text),
     }
 }

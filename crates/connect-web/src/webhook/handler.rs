@@ -9,13 +9,14 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use barnabas_http::KeepAlive;
-use connect_api::{Bytes, Config, ConfigError, Data, Header, Record, RecordMetadata, Str};
+use connect_api::{Bytes, Config, ConfigError, Data, Header, Health, Record, RecordMetadata, Str};
 use serde_json::{Value as Json, json};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use super::check::{Check, header_name};
 use crate::json_size::{VALUE_BYTES, count_values};
 use crate::keys::{given, millis, word};
+use crate::long_numbers;
 use crate::poll::values;
 
 const NEVER_COPIED: [&str; 3] = ["authorization", "proxy-authorization", "cookie"];
@@ -53,6 +54,7 @@ pub struct Inbox {
     /// Has a permit for each of `PARSED_BYTES_MAX`.
     pub memory: Arc<Semaphore>,
     pub queue: mpsc::UnboundedSender<(Record, Waiter)>,
+    pub health: Health,
 }
 
 impl Rules {
@@ -104,10 +106,11 @@ impl Rules {
         values.saturating_mul(VALUE_BYTES).min(PARSED_BYTES_MAX) as u32
     }
 
-    fn record(&self, headers: &HeaderMap, body: Bytes) -> Result<Record, Refusal> {
+    fn record(&self, headers: &HeaderMap, body: Bytes, health: &Health) -> Result<Record, Refusal> {
         let json = match self.format == "json" || self.key_pointer.is_some() {
-            true => serde_json::from_slice(&body)
-                .map_err(|_| (StatusCode::BAD_REQUEST, "the body is not JSON"))?,
+            true => {
+                long_numbers::parse(&body).map_err(|_| (StatusCode::BAD_REQUEST, "the body is not JSON"))?
+            }
             false => Json::Null,
         };
         let value = match &*self.format {
@@ -116,13 +119,19 @@ impl Rules {
             _ if std::str::from_utf8(&body).is_ok() => Str::from_bytes(body).into(),
             _ => return Err((StatusCode::BAD_REQUEST, "the body is not UTF-8")),
         };
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
+        let text = |bytes: &[u8]| {
+            if str::from_utf8(bytes).is_err() {
+                let text = "In the headers of requests, bytes that are not UTF-8 become U+FFFD. Make the sender encode them.";
+                health.count_loss("request headers", 1, text);
+            }
+            String::from_utf8_lossy(bytes).into_owned()
+        };
         let of_header =
             self.key_header.as_ref().and_then(|name| headers.get(name)).map(|key| text(key.as_bytes()));
         let of_body =
             self.key_pointer.as_ref().and_then(|pointer| json.pointer(pointer)).filter(|key| !key.is_null());
-        let key =
-            of_header.or(of_body.map(|key| key.as_str().map_or_else(|| key.to_string(), str::to_owned)));
+        let key = of_header
+            .or(of_body.map(|key| key.as_str().map_or_else(|| long_numbers::to_text(key), str::to_owned)));
         let mut record = Record::new(self.topic.clone(), value).with_key(key.map_or(Data::NULL, Data::from));
         let copied = headers.iter().filter(|(name, _)| self.copies(name));
         record.headers =
@@ -169,7 +178,8 @@ impl Inbox {
         let memory = Arc::clone(&self.memory)
             .try_acquire_many_owned(self.rules.parsed_bytes(&body))
             .map_err(|_| later("too much JSON waits for Kafka"))?;
-        let (record, (answer, answered)) = (self.rules.record(&head.headers, body)?, oneshot::channel());
+        let (record, (answer, answered)) =
+            (self.rules.record(&head.headers, body, &self.health)?, oneshot::channel());
         self.queue
             .send((record, Waiter { answer, _place: place, _memory: memory }))
             .map_err(|_| later("the connector stops"))?;
@@ -203,7 +213,8 @@ mod tests {
         let rules = Rules::new(&crate::tests::config(&WebhookSource::config_def(), &keys)).unwrap();
         let (queue, mut waiting) = mpsc::unbounded_channel();
         let memory = Arc::new(Semaphore::new(1500 * VALUE_BYTES));
-        let inbox = Inbox { rules, places: Arc::new(Semaphore::new(100)), memory, queue };
+        let inbox =
+            Inbox { rules, places: Arc::new(Semaphore::new(100)), memory, queue, health: Health::default() };
         let refusal =
             |body: String| run(inbox.write(Request::post("/").body(body.into()).unwrap())).unwrap_err().1;
         let dense = || format!("[{}0]", "0,".repeat(1000));

@@ -36,7 +36,7 @@ pub struct WebhookTask {
 impl SourceTask for WebhookTask {
     const WANTS_ACKNOWLEDGEMENTS: bool = true;
 
-    async fn start(config: Config, _: SourceContext) -> Result<WebhookTask> {
+    async fn start(config: Config, context: SourceContext) -> Result<WebhookTask> {
         let ((sender, queue), pending) =
             (mpsc::unbounded_channel(), count(&config, "webhook.max.pending.requests"));
         let inbox = Inbox {
@@ -44,6 +44,7 @@ impl SourceTask for WebhookTask {
             places: Arc::new(Semaphore::new(pending)),
             memory: Arc::new(Semaphore::new(PARSED_BYTES_MAX)),
             queue: sender,
+            health: context.health().clone(),
         };
         let limits = Limits {
             connections: pending + SPARE_CONNECTIONS,

@@ -1,0 +1,49 @@
+//! Records that share an offset in the mode `CHAINING`, such as a time. A page may end among them, and a request for the
+//! records after that offset would skip the others. So the task asks for them again, with the offset before them.
+
+use std::collections::BTreeSet;
+
+/// Smaller pages have the same size too often by chance.
+const GUESSED_PAGE_SIZE_MIN: usize = 10;
+
+/// What the pages of one entity have shown.
+#[derive(Default)]
+pub struct Ties {
+    /// A full page had a single offset, so no request reaches the other records of that offset.
+    pub has_filled_page: bool,
+    /// The numbers in the request, one of which may be the size of a page.
+    limits: BTreeSet<usize>,
+    has_occurred: bool,
+    largest_page: usize,
+    /// Among the pages that had several offsets.
+    largest_mixed_page: usize,
+}
+
+impl Ties {
+    /// `request` has the query and the body.
+    pub fn new(request: &str) -> Ties {
+        let limits = request.split(['=', '&', ':', ',', '}', '"', ' ', '\n']).flat_map(str::parse).collect();
+        Ties { limits, ..Ties::default() }
+    }
+
+    /// Takes the offsets in the response for `asked`. Returns the index of the first record to ask for again, never 0.
+    pub fn on_page(&mut self, asked: &str, offsets: &[String]) -> Option<usize> {
+        let last = offsets.last()?;
+        let size = offsets.len();
+        if size > self.largest_page {
+            self.largest_page = size;
+            self.has_filled_page = false;
+        }
+        self.has_occurred |= offsets.windows(2).any(|pair| pair[0] == pair[1]);
+        let Some(before) = offsets.iter().rposition(|offset| offset != last) else {
+            let is_limit = self.limits.contains(&size)
+                || (size == self.largest_mixed_page && size >= GUESSED_PAGE_SIZE_MIN);
+            self.has_filled_page |= size > 1 && size == self.largest_page && is_limit;
+            return None;
+        };
+        self.largest_mixed_page = self.largest_mixed_page.max(size);
+        // An API that includes the offset of the request sends these records again by itself.
+        let is_inclusive = offsets.iter().any(|offset| offset == asked);
+        (self.has_occurred && !is_inclusive).then_some(before + 1)
+    }
+}
