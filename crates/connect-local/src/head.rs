@@ -7,7 +7,7 @@ use std::os::unix::fs::FileExt;
 use connect_api::SourceOffset;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub const HEAD_BYTES_MAX: usize = 1024;
+const HEAD_BYTES_MAX: usize = 1024;
 const HEAD_BYTES: &str = "head_bytes";
 const HEAD_HASH: &str = "head_hash";
 

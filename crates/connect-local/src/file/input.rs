@@ -1,6 +1,6 @@
 //! The open input of the file source. It notices when its file is truncated, or when another file takes its name.
 //!
-//! Kafka's offset holds only a position. Once the file has a KiB, the offset also has a hash of those first bytes, which
+//! Kafka's offset holds only a position. Unless the file is tiny, the offset also has a hash of its first bytes, which
 //! shows that the file was replaced while the task was down.
 
 use std::fs::File;
@@ -14,10 +14,12 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::OFlags;
 
 use crate::encoding::Decoder;
-use crate::head::{HEAD_BYTES_MAX, has_head, read_head};
+use crate::head::{has_head, read_head};
 use crate::lines::{Line, Lines};
 
 const LINE_BYTES_MAX: usize = 64 << 20;
+/// The offset of a smaller file, as in Kafka's quick start, stays exactly as Kafka writes it.
+const HASHED_BYTES_MIN: usize = 64;
 /// A writer that has been silent for so long will hardly end its line.
 const UNFINISHED_TIME_MAX: Duration = Duration::from_secs(10);
 const ROTATION_ADVICE: &str = "LogTailSourceConnector follows files that are rotated";
@@ -95,9 +97,9 @@ impl Input {
         Ok(())
     }
 
-    /// The first KiB, once the file has one.
-    pub fn full_head(&self) -> Option<&[u8]> {
-        self.head.get(..HEAD_BYTES_MAX)
+    /// The first bytes, if the offset should have their hash.
+    pub fn hashed_head(&self) -> Option<&[u8]> {
+        (self.head.len() >= HASHED_BYTES_MIN).then_some(&self.head[..])
     }
 
     pub fn can_resume(&self) -> bool {

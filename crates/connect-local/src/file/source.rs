@@ -144,7 +144,7 @@ impl FileSourceTask {
         let can_resume = input.can_resume();
         let plain = SourceOffset::number(POSITION, 0);
         let identity =
-            input.full_head().map(|head| with_head(&plain, head).with_number(POSITION, 0)).unwrap_or(plain);
+            input.hashed_head().map(|head| with_head(&plain, head).with_number(POSITION, 0)).unwrap_or(plain);
         let timestamp = SystemTime::now().duration_since(UNIX_EPOCH).ok().map(|time| time.as_millis() as i64);
         let record = |line: Line| {
             let record = Record { timestamp, ..Record::new(self.topic.clone(), Data::from(line.text)) };

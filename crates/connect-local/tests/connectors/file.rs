@@ -211,14 +211,14 @@ fn the_sink_commits_nothing_after_a_failed_write() {
 fn the_source_notices_another_file_with_a_line_end_at_its_offset() {
     run(async {
         let file = tempfile::NamedTempFile::new().unwrap();
-        append(file.path(), "old\n".repeat(300) + "end\n");
+        append(file.path(), "old\n".repeat(20) + "end\n");
         let mut source = start(file.path(), &[]).await;
-        take(&mut source, 300).await;
+        take(&mut source, 20).await;
         source.restart().await.unwrap();
         assert_eq!(take(&mut source, 1).await, ["end"]);
         assert_warnings(&source, &[]);
         source.restart().await.unwrap();
-        fs::write(file.path(), "top\n".to_owned() + &"new\n".repeat(400)).unwrap();
+        fs::write(file.path(), "top\n".to_owned() + &"new\n".repeat(30)).unwrap();
         assert_eq!(take(&mut source, 1).await, ["top"]);
         assert_warnings(&source, &["was replaced while the task was stopped"]);
     });
