@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use client::{Consumer, EARLIEST, LATEST, OffsetReset, Uuid};
-use connect_api::{Gauge, Health, SourceOffset, TopicPartition};
+use connect_api::{Gauge, Health, SourceContext, SourceOffset, TopicPartition};
 
 use crate::flow::now_ms;
 use crate::positions::OFFSET;
@@ -40,10 +40,12 @@ pub struct Cursor {
     seeking: Option<i64>,
     missed_offsets: Gauge,
     health: Health,
+    /// `connect-mirror-maker` runs the task.
+    is_dedicated: bool,
 }
 
 impl Cursor {
-    pub fn new(partition: TopicPartition, missed_offsets: Gauge, health: Health) -> Cursor {
+    pub fn new(partition: TopicPartition, missed_offsets: Gauge, context: &SourceContext) -> Cursor {
         Cursor {
             partition,
             topic_id: None,
@@ -53,7 +55,9 @@ impl Cursor {
             next: None,
             seeking: None,
             missed_offsets,
-            health,
+            health: context.health().clone(),
+            // That command names each connector after its class.
+            is_dedicated: &*context.connector == "MirrorSourceConnector",
         }
     }
 
@@ -107,7 +111,7 @@ impl Cursor {
             "The topic {topic} was deleted and created again. Its copy gets all new records after the old ones. Records \
              of the old topic that were not copied by then are lost."
         );
-        self.health.warn(&format!("new topic {topic}"), text);
+        self.report_gap(&format!("new topic {topic}"), text);
         self.next = None;
         self.last_without_id = None;
         self.seek(EARLIEST, consumer);
@@ -136,13 +140,22 @@ impl Cursor {
                  longer retention, or the connector more tasks.",
                 offset - 1
             );
-            self.health.warn(&format!("gap {partition}"), text);
+            self.report_gap(&format!("gap {partition}"), text);
         } else if offset < expected {
             let text = format_args!(
                 "{partition} no longer reaches offset {expected}: it has lost records, or was created again. The task \
                  copies it from offset {offset} on, so the copy may have records twice."
             );
-            self.health.warn(&format!("shortened {partition}"), text);
+            self.report_gap(&format!("shortened {partition}"), text);
+        }
+    }
+
+    fn report_gap(&self, key: &str, text: impl std::fmt::Display) {
+        if self.is_dedicated {
+            // Without a REST API, an operator could never dismiss a gap.
+            self.health.warn(key, text);
+        } else {
+            self.health.report_gap(key, text);
         }
     }
 

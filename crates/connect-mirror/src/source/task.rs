@@ -64,7 +64,7 @@ impl PartitionCopy {
         PartitionCopy {
             source_partition: source_partition("cluster", &policy.source, &partition),
             remote_topic: topic.as_str().into(),
-            cursor: Cursor::new(partition, gauge("mirror_missed_offsets"), context.health().clone()),
+            cursor: Cursor::new(partition, gauge("mirror_missed_offsets"), context),
             sync: SyncState::default(),
             record_count: gauge("mirror_record_count"),
             byte_count: gauge("mirror_byte_count"),

@@ -252,7 +252,7 @@ fn a_new_topic_is_copied_from_its_start_and_deleted_records_are_told() {
         mirror.crash().await.unwrap();
         assert_eq!(times(mirror.take(2).await.unwrap()), [25, 26]);
         assert!(
-            has_warning(&mirror, "The offsets 2 to 4 of orders-0 were deleted"),
+            has_warning(&mirror, "Gap in the input: The offsets 2 to 4 of orders-0 were deleted"),
             "{:?}",
             mirror.warnings()
         );
