@@ -217,3 +217,54 @@ def test_the_servers_row_limit_cuts_no_query(source):
         assert source.ids(20) == list(range(1, 21))
     finally:
         source.sql("set global sql_select_limit = default")
+
+
+@full
+@on(*SERVERS)
+def test_now_in_a_view_is_in_the_configured_zone(source):
+    source.sql("alter table t rename to base")
+    source.sql("create view t as select id, localtimestamp(3) as polled from base")
+    source.start({"mode": "bulk", "table.types": "VIEW", "db.timezone": "Asia/Shanghai"})
+    assert abs(source.rows(1)[0]["polled"] / 1000 - time.time()) < 600
+
+
+@full
+@on("postgres", "mariadb")
+def test_a_required_column_that_the_rows_read_lack_is_reported(source):
+    source.start()
+    source.ids(1)
+    source.sql("alter table t add note integer")
+    assert source.is_quiet()
+    source.sql("alter table t add amount integer not null default 7")
+    source.warns("lack the new column amount")
+
+
+@full
+@on("mariadb", "mysql")
+def test_a_zero_timestamp_is_reported(source):
+    source.sql("alter table t modify at timestamp not null")
+    source.sql("insert ignore into t (at) values (0)")
+    source.start(BOTH)
+    source.warns("in at, id: 1.")
+    assert source.ids(1) == [1]
+
+
+@full
+@on("postgres", "mariadb")
+def test_the_checks_do_not_scan_a_table_with_an_index(source):
+    numbers = "seq_1_to_200000" if source.is_mysql else "generate_series(1, 200000) seq"
+    source.sql("drop table t")
+    source.sql("create table t (id int not null, at timestamp not null)")
+    source.sql(f"insert into t select seq, '2020-01-01' from {numbers}")
+    source.sql("create index by_time on t (at)")
+    source.sql("analyze table t" if source.is_mysql else "analyze t")
+
+    def rows_scanned():
+        if source.is_mysql:
+            return sum(int(count) for _, count in source.sql("show global status like 'Handler_read%next'"))
+        return source.sql("select seq_tup_read from pg_stat_user_tables")[0][0]
+
+    source.start(BOTH | {"timestamp.initial": 1700000000000, "incrementing.column.name": "id"})
+    assert source.is_quiet()
+    before = rows_scanned()
+    assert source.is_quiet() and source.is_quiet() and rows_scanned() - before < 200_000

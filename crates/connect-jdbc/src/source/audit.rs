@@ -60,8 +60,11 @@ impl Audit<'_> {
     }
 
     pub async fn check_unordered_rows(&mut self, cursor: &Cursor) -> Result<()> {
-        let query = format!("SELECT 1 FROM ({}) r LIMIT {UNORDERED_ROWS_MAX}", cursor.unordered_rows());
-        let count = self.connection.texts(&query).await?.len();
+        let mut count = 0;
+        if let Some(rows) = cursor.unordered_rows() {
+            let query = format!("SELECT 1 FROM ({rows}) r LIMIT {UNORDERED_ROWS_MAX}");
+            count = self.connection.texts(&query).await?.len();
+        }
         let warning = format!(
             "Rows of {} are not read, because they have null, -infinity or an invalid date in {}: {count}{}. Give \
              them a new value, or leave them out in a query.",

@@ -78,6 +78,8 @@ pub struct Cursor {
     /// The same as SQL.
     timestamp_sql: String,
     incrementing_sql: String,
+    /// The incrementing column may be null.
+    has_null_numbers: bool,
     /// The timestamps are in UTC, and not wall times.
     pub is_instant: bool,
     /// The timestamps are wall times, and the user has not named their zone.
@@ -123,6 +125,7 @@ impl Cursor {
             incrementing_sql: incrementing
                 .map(|place| dialect.name(&columns[place].name))
                 .unwrap_or_default(),
+            has_null_numbers: incrementing.is_some_and(|place| table.is_none() || columns[place].is_nullable),
             timestamps,
             incrementing,
             is_instant,
@@ -169,13 +172,17 @@ impl Cursor {
         connection.texts(&query).await?.concat().concat().parse().map_err(Error::failed)
     }
 
-    /// The query for the rows that have no place.
-    pub fn unordered_rows(&self) -> String {
-        let mut conditions: Vec<String> = self.sort_keys().map(|key| format!("{key} IS NULL")).collect();
-        if !self.timestamps.is_empty() {
-            conditions.push(format!("NOT ({})", self.has_valid_time()));
+    /// The query for the rows that have no place, if there can be any.
+    pub fn unordered_rows(&self) -> Option<String> {
+        let mut conditions = Vec::new();
+        // Before version 17, PostgreSQL scans a table even for the nulls of a required column.
+        if self.has_null_numbers {
+            conditions.push(format!("{} IS NULL", self.incrementing_sql));
         }
-        self.filtered(&conditions.join(" OR "))
+        if !self.timestamps.is_empty() {
+            conditions.push(format!("{} IS NULL OR NOT ({})", self.timestamp_sql, self.has_valid_time()));
+        }
+        (!conditions.is_empty()).then(|| self.filtered(&conditions.join(" OR ")))
     }
 
     async fn find(&self, connection: &mut Connection, query: &str, skipped: u64) -> Result<Option<Place>> {
@@ -187,12 +194,9 @@ impl Cursor {
         Ok(place)
     }
 
-    fn sort_keys(&self) -> impl Iterator<Item = &String> {
-        [&self.timestamp_sql, &self.incrementing_sql].into_iter().filter(|key| !key.is_empty())
-    }
-
     fn sorted(&self, range: Range, direction: &str) -> String {
-        let order: Vec<String> = self.sort_keys().map(|key| format!("{key}{direction}")).collect();
+        let keys = [&self.timestamp_sql, &self.incrementing_sql].into_iter().filter(|key| !key.is_empty());
+        let order: Vec<String> = keys.map(|key| format!("{key}{direction}")).collect();
         format!("{} ORDER BY {}", self.filtered(&self.condition(range)), order.join(", "))
     }
 
@@ -234,6 +238,10 @@ impl Cursor {
         let time = &self.timestamp_sql;
         match self.dialect {
             Dialect::Postgres => format!("{time} > '-infinity'"),
+            // With a bound outside the range of `timestamp`, MariaDB scans all rows, and MySQL drops the condition.
+            Dialect::MySql if self.is_instant && self.timestamps.len() == 1 => {
+                format!("{time} >= {}", self.literal(SECOND))
+            }
             Dialect::MySql => format!("{time} >= TIMESTAMP '0001-01-01 00:00:00'"),
             Dialect::Sqlite => format!("{time} IS NOT NULL"),
         }

@@ -40,6 +40,8 @@ pub struct Reader {
     is_instant: bool,
     /// False while `stored` is only the configured start, before which the user wants no rows.
     has_offset: bool,
+    /// The schema of the last round.
+    schema: Option<Schema>,
     samples: Samples,
     zone_lag: ZoneLag,
     window: Option<Window>,
@@ -90,6 +92,7 @@ impl Reader {
             } else {
                 found.incrementing.is_some()
             },
+            schema: None,
             samples: Samples::default(),
             zone_lag: ZoneLag::default(),
             window: (stored == Place::default()).then(Window::default),
@@ -187,7 +190,22 @@ impl Reader {
         }
         adjust_nulls(settings, &mut columns, &known);
         let schema = settings.rules.schema(self.table.as_ref().map(TableName::table), &columns)?;
+        self.report_new_columns(&schema);
         Ok(Some(Round { cursor, columns, schema, held: None }))
+    }
+
+    /// A new required column has a value in every old row, and those rows are not read again.
+    fn report_new_columns(&mut self, schema: &Schema) {
+        let Some(old) = self.schema.replace(schema.clone()) else { return };
+        for field in schema.fields() {
+            if self.has_offset && !field.schema.is_optional() && old.field(&field.name).is_none() {
+                let message = format!(
+                    "The records of {} so far lack the new column {}. Reset the offset to read its values in the old rows.",
+                    self.subject, field.name
+                );
+                self.health.report_gap(&format!("new column of {}", self.subject), message);
+            }
+        }
     }
 
     /// Adds rows to `out` until it is full. Returns whether the round has more.
