@@ -486,3 +486,104 @@ def test_geographies_and_arrays_of_geometries(database, sink):
     several = {"type": "array", "items": debezium("struct", "data.geometry.Geometry", fields=parts, optional=True)}
     sink([row(1, globe=(globe, point), several=(several, [None, point]))], EVOLVES)
     expect(database, "select st_asewkt(globe), st_asewkt(several[2]) from t", [("SRID=4269;POINT(10 50)",) * 2])
+
+
+@pytest.mark.full
+@on(MYSQLS)
+def test_a_replay_passes_a_deleted_row_whose_unique_value_is_in_use_again(database, kafka, worker, name):
+    database.sql("create table t (id int primary key, badge int unique)")
+    database.sql("insert into t values (2, 7)")
+    kafka.produce(name, [row(1, badge=("int32", 7)), row(1), row(2, badge=("int32", 7)), row(3, badge=("int32", 8))])
+    worker.put(name, database.config(SINK) | UPSERTS | {"topics": name, "consumer.override.max.poll.records": 1})
+    expect(database, "select * from t order by id", [(2, 7), (3, 8)])
+    until("no warning", lambda: not warnings(worker, name))
+
+    # No delete follows this record, so it fails the task, and comes again after a restart.
+    kafka.produce(name, [row(4, badge=("int32", 8))])
+    worker.warning(name, f"offset 4 of {name}-0")
+    until("the failure", lambda: f"Task {name}-0 has failed" in worker.log(), 60)
+    database.sql("drop index badge on t")
+    worker.put(name, database.config(SINK) | UPSERTS | {"topics": name})
+    expect(database, "select * from t order by id", [(2, 7), (3, 8), (4, 8)])
+
+
+@pytest.mark.full
+@on(MYSQLS)
+def test_without_named_key_fields_the_tables_key_decides(database, sink, worker, name):
+    database.sql("create table t (id int primary key, n int)")
+    records = [(None, fields(id=("int32", 1), n=("int32", n))) for n in (1, 2)]
+    sink(records, {"pk.mode": "record_value", "delete.enabled": False})
+    expect(database, "select * from t", [(1, 2)])
+    assert not warnings(worker, name)
+
+
+@pytest.mark.full
+@on(SERVERS)
+@pytest.mark.parametrize("target", ["t", "v"])
+def test_a_user_without_ddl_rights_upserts_beside_a_surrogate_key(database, sink, worker, name, target):
+    is_mysql = database.kind == "mysql"
+    counter = "auto_increment" if is_mysql else "generated always as identity"
+    database.sql(f"create table t (own int {counter} primary key, id varchar(9) unique, n int)")
+    database.sql("create view v as select id, n from t")
+    database.sql(f"create user {name} {'identified by' if is_mysql else 'password'} 'own-secret'")
+    database.sql(f"grant select, insert, update, delete on {target} to {name}")
+    config = {"connection.user": name, "connection.password": "own-secret", "db.timezone": "Europe/Berlin"}
+    config |= {"table.name.format": target, "table.types": "TABLE,VIEW"}
+    sink([*[row(("string", id), n=("int64", n)) for n, id in enumerate("aba")], row(("string", "b"))], EVOLVES | config)
+    expect(database, "select * from t", [(1, "a", 2)])
+    assert not warnings(worker, name)
+
+
+@pytest.mark.full
+@on(MYSQLS)
+@pytest.mark.parametrize("last", [("int64", 1), number("1")], ids=["integer", "widened"])
+def test_deletes_tell_neighbouring_large_keys_apart(database, sink, last):
+    ids = [("int64", 2**60 + step) for step in range(4)]
+    sink([*[row(id, n=("int32", 0)) for id in ids], row(ids[0]), row(ids[1]), row(last, n=("int32", 0))], EVOLVES)
+    expect(database, "select id from t order by id", [(1,), (2**60 + 2,), (2**60 + 3,)])
+
+
+@pytest.mark.full
+@on(DATABASES)
+def test_a_required_field_is_added_as_a_nullable_column(database, sink):
+    sink([row(1, n=("int32", 1)), row(2, n=("int32", 2), added=("string", "x")), row(3, n=("int32", 3))], EVOLVES)
+    expect(database, "select added from t order by id", [(None,), ("x",), (None,)])
+
+
+@pytest.mark.full
+@on(["postgres", "sqlite"])
+def test_keys_that_differ_only_in_case_are_counted(database, sink, worker, name):
+    is_sqlite = database.kind == "sqlite"
+    if not is_sqlite:
+        database.sql("create extension citext")
+    database.sql(f"create table t (id {'text collate nocase' if is_sqlite else 'citext'} primary key, n int)")
+    sink([row(("string", id), n=("int32", n)) for n, id in enumerate("aAbbaB")])
+    expect(database, "select * from t order by id", [("a", 4), ("b", 5)])
+    expect_count(worker, name, "case, accents", 2)
+
+
+@pytest.mark.full
+@on(["postgres"])
+def test_arrays_are_widened_like_their_items(database, sink):
+    steps = [({"type": "int32"}, 1), ({"type": "int64"}, 2**40), number("0.25"), ({"type": "string"}, "007")]
+    for id, (schema, value) in enumerate(steps):
+        sink([row(id, items=({"type": "array", "items": schema}, [value]))], EVOLVES)
+        expect(database, "select max(id) from t", [(id,)])
+    expect(database, "select items[1] from t order by id", [("1",), (str(2**40),), ("0.25",), ("007",)])
+
+
+@pytest.mark.full
+@on(DATABASES)
+def test_repeated_local_times_lost_srids_and_unavailable_values_are_counted(database, sink, worker, name):
+    wall, binary = ("timestamp", "bytea") if database.kind == "postgresql" else ("datetime", "blob")
+    database.sql(f"create table t (id int primary key, at {wall}, shape {binary}, large text)")
+    stamp = {"type": "int64", "name": "org.apache.kafka.connect.data.Timestamp"}
+    parts = json.loads(with_schema({"wkb": "bytes", "srid": "int32"}, None))["schema"]["fields"]
+    geometry = debezium("struct", "data.geometry.Geometry", fields=parts)
+    wkb = base64.b64encode(struct.pack(">BIdd", 0, 1, 10, 50)).decode()
+    records = [row(1, at=(stamp, (1730606400 + hours * 3600) * 1000)) for hours in range(-1, 3)]
+    records += [row(1, shape=(geometry, {"wkb": wkb, "srid": srid})) for srid in (0, 4326)]
+    records += [row(id, large=("string", "__debezium_unavailable_value")) for id in (1, 2)]
+    sink(records, {"db.timezone": "America/St_Johns"})
+    for words in ["repeats or skips", "lose their SRID", "lack a large value"]:
+        expect_count(worker, name, words, 1)

@@ -134,7 +134,8 @@ impl Connection {
 
     /// Runs the statements until one fails. The error is of the kind `Data` if the database refuses a row.
     ///
-    /// Within a transaction, returns the rows that each statement has matched. A `SELECT` of MySQL gives its value.
+    /// Within a transaction, returns the rows that each statement has matched. A `SELECT` of MySQL or SQLite
+    /// gives its value.
     pub async fn run(&mut self, script: &Script) -> Result<Vec<u64>> {
         match self {
             Connection::Postgres(session) => session.run(&script.text).await,

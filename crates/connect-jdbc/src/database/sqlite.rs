@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use connect_api::{Error, ErrorKind, Result};
+use rusqlite::functions::{Context, FunctionFlags};
 use rusqlite::types::ValueRef;
 use rusqlite::{Connection, ErrorCode, OpenFlags, Row, Statement, params_from_iter};
 use tokio::sync::mpsc;
@@ -72,7 +73,17 @@ pub struct Session {
 
 impl Session {
     pub fn open(options: &Options, purpose: Purpose) -> Result<Session> {
-        Ok(Session { connection: options.open(purpose)?, options: options.clone(), pieces: None })
+        let connection = options.open(purpose)?;
+        // SQLite has no variables, so statements count with this function.
+        let total = std::cell::Cell::new(0_i64);
+        let add = move |call: &mut Context<'_>| -> rusqlite::Result<i64> {
+            total.set(total.get().saturating_add(call.get(0)?));
+            Ok(total.get())
+        };
+        connection
+            .create_scalar_function("barnabas_count", 1, FunctionFlags::SQLITE_UTF8, add)
+            .map_err(error)?;
+        Ok(Session { connection, options: options.clone(), pieces: None })
     }
 
     pub fn run(&mut self, script: &Script) -> Result<Vec<u64>> {
@@ -82,8 +93,13 @@ impl Session {
         for &end in &script.ends {
             let mut statement = self.connection.prepare(&script.text[start..end]).map_err(error)?;
             let count = statement.parameter_count();
-            let changed = statement.execute(params_from_iter(bound.by_ref().take(count))).map_err(error)?;
-            counts.push(changed as u64);
+            let parameters = params_from_iter(bound.by_ref().take(count));
+            let number = if script.text[start..].starts_with("SELECT") {
+                statement.query_row(parameters, |row| row.get(0)).map(i64::unsigned_abs)
+            } else {
+                statement.execute(parameters).map(|changed| changed as u64)
+            };
+            counts.push(number.map_err(error)?);
             start = end;
         }
         Ok(counts)

@@ -123,8 +123,10 @@ impl Ddl<'_> {
 
     fn create(&self, abilities: &Abilities, fields: &[Field]) -> Result<String> {
         let dialect = self.settings.dialect;
-        let mut parts =
-            fields.iter().map(|field| self.definition(abilities, field)).collect::<Result<Vec<_>>>()?;
+        let mut parts = fields
+            .iter()
+            .map(|field| self.definition(abilities, field, false))
+            .collect::<Result<Vec<_>>>()?;
         let keys: Vec<String> =
             fields.iter().filter(|field| field.is_key).map(|field| self.column_name(field)).collect();
         if !keys.is_empty() {
@@ -140,16 +142,18 @@ impl Ddl<'_> {
     }
 
     fn add(&self, abilities: &Abilities, field: &Field) -> Result<String> {
-        if field.is_key || (!field.schema.is_optional() && field.schema.default_value().is_none()) {
+        if field.is_key {
             return Err(Error::data(format_args!(
-                "the column {} cannot be added, since its field is in the key, or is not optional and has no default. Add it manually",
+                "the column {} cannot be added, since its field is in the key. Add it manually",
                 field.name
             )));
         }
+        // Without a default, the old rows have no value even for a required field.
+        let has_nulls = field.schema.default_value().is_none();
         Ok(format!(
             "ALTER TABLE {} ADD {}{}",
             self.quoted(),
-            self.definition(abilities, field)?,
+            self.definition(abilities, field, has_nulls)?,
             self.comment(field)
         ))
     }
@@ -162,10 +166,11 @@ impl Ddl<'_> {
         format!("; COMMENT ON COLUMN {}.{} IS '{MANAGED}'", self.quoted(), self.column_name(field))
     }
 
-    fn definition(&self, abilities: &Abilities, field: &Field) -> Result<String> {
+    fn definition(&self, abilities: &Abilities, field: &Field, has_nulls: bool) -> Result<String> {
         let (dialect, type_name) =
             (self.settings.dialect, types::column_type(self.settings, abilities, field));
-        let required = if field.is_key || !field.schema.is_optional() { " NOT NULL" } else { "" };
+        let required =
+            if field.is_key || !(has_nulls || field.schema.is_optional()) { " NOT NULL" } else { "" };
         let name = self.column_name(field);
         let definition = match dialect {
             Dialect::Postgres => format!("{name} {type_name}{required}"),

@@ -76,7 +76,7 @@ pub fn confluent() -> ConfigDef {
         .key(switch(
             "auto.evolve",
             false,
-            "The sink adds missing columns. Their fields must be optional or have a default.",
+            "The sink adds missing columns. Old rows get the field's default, or null.",
         ))
         .key(switch("replace.null.with.default", true, "A null becomes the default of its field.").low())
         .key(list("timestamp.fields.list", stamps).low())

@@ -65,7 +65,7 @@ impl Loss {
             ),
             Loss::SimilarKey => format!(
                 "Upserts overwrite rows of {place} whose key differs in case, accents or trailing spaces. To keep \
-                 such rows apart, give the key a binary NO PAD collation."
+                 such rows apart, make the key plain text with a binary collation, which on MySQL must be NO PAD."
             ),
         }
     }

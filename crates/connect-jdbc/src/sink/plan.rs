@@ -8,6 +8,7 @@ use super::evolution;
 use super::fields::Field;
 use super::fit::{Capacity, Fit};
 use super::form::Form;
+use super::key_guard::Counter;
 use super::render::Renderer;
 use super::settings::{Mode, Settings};
 use crate::database::{Column, Dialect, Kind, Literal, Table, TableName, find_column};
@@ -89,8 +90,8 @@ pub struct Plan {
     /// `INSERT INTO table (columns) VALUES `, and what follows the rows.
     pub head: String,
     pub tail: String,
-    /// The tail counts in `key_guard::SIMILAR_KEYS`.
-    pub counts_similar_keys: bool,
+    /// The tail counts the rows whose key is equal only by its collation.
+    pub similar_keys: Option<&'static Counter>,
     pub is_view: bool,
     /// The table, for the status.
     pub place: Arc<str>,
@@ -127,7 +128,7 @@ impl Plan {
             key_count,
             head: String::new(),
             tail: String::new(),
-            counts_similar_keys: false,
+            similar_keys: None,
             is_view: table.table_type == "VIEW",
             place: name.to_string().into(),
         };

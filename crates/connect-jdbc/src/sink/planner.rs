@@ -14,7 +14,7 @@ use super::fields::{self, Field};
 use super::plan::{self, Plan};
 use super::settings::{KeyMode, Mode, Settings};
 use super::{key_guard, widening};
-use crate::database::{Connection, Dialect, Table};
+use crate::database::{Connection, Table};
 
 const PLANS_MAX: usize = 2000;
 /// A user may change a table's types and keys while the task runs.
@@ -201,8 +201,8 @@ async fn for_table(
     if has_evolved && let Some(table) = ddl.connection.table(ddl.name).await? {
         plan = Plan::new(settings, ddl.name, &table, fields)?;
     }
-    if is_write && settings.mode == Mode::Upsert && settings.dialect == Dialect::MySql {
-        key_guard::install(&mut plan, &ddl.connection.unique_keys(ddl.name).await?, &settings.health);
+    if is_write && settings.mode == Mode::Upsert {
+        key_guard::install(&mut plan, settings, ddl.connection).await?;
     }
     Ok((plan, has_evolved))
 }

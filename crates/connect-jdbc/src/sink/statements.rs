@@ -9,7 +9,6 @@ use foldhash::fast::RandomState;
 
 use super::event::{Action, Event};
 use super::fit::Fit;
-use super::key_guard::SIMILAR_KEYS;
 use super::losses::{Loss, Losses};
 use super::plan::{Plan, Target};
 use super::settings::{Mode, Settings};
@@ -101,8 +100,8 @@ impl Statements {
             self.script.statement(if action == Action::Delete { ")" } else { &plan.tail });
             if action == Action::Delete {
                 self.expect_unique(&plan, self.keys.len());
-            } else if plan.counts_similar_keys {
-                self.script.statement(&format!("SELECT {SIMILAR_KEYS}"));
+            } else if let Some(counter) = plan.similar_keys {
+                self.script.statement(counter.read);
                 self.check(&plan, Check::AtMost(0, Loss::SimilarKey));
             }
             self.rows = 0;
@@ -225,8 +224,8 @@ impl Statements {
         {
             self.script.sql(",");
         } else {
-            if plan.counts_similar_keys {
-                self.begin(&["SET ", SIMILAR_KEYS, "=0"]);
+            if let Some(counter) = plan.similar_keys {
+                self.begin(&[counter.reset]);
                 self.script.end_statement();
             }
             self.begin(head);

@@ -3,10 +3,13 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use connect_api::{Config, Error, ErrorKind, Result, SinkContext, SinkRecord, SinkTask};
+use connect_api::{
+    Config, Error, ErrorKind, Result, SinkContext, SinkOffsets, SinkRecord, SinkTask, TopicPartition,
+};
 use tokio::time::timeout;
 
 use super::DEBEZIUM;
+use super::collisions::Collisions;
 use super::settings::Settings;
 use super::writer::Writer;
 use crate::keys;
@@ -33,11 +36,29 @@ impl<const MAKER: usize> SinkTask for Task<MAKER> {
             }
             Err(error) => return Err(error),
         };
-        Ok(Task(Retrying { settings, context, writer, failures: 0, failed_connects: 0, is_idle: true }))
+        Ok(Task(Retrying {
+            settings,
+            context,
+            writer,
+            collisions: Collisions::default(),
+            failures: 0,
+            failed_connects: 0,
+            is_idle: true,
+        }))
     }
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
         self.0.put(records).await
+    }
+
+    async fn pre_commit(&mut self, mut current: SinkOffsets) -> Result<SinkOffsets> {
+        self.0.collisions.hold_back(&mut current);
+        Ok(current)
+    }
+
+    async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {
+        self.0.collisions.forget(partitions);
+        Ok(())
     }
 
     fn tick_interval(&self) -> Option<Duration> {
@@ -45,6 +66,7 @@ impl<const MAKER: usize> SinkTask for Task<MAKER> {
     }
 
     async fn tick(&mut self) -> Result<()> {
+        self.0.collisions.check(self.0.is_idle, self.0.context.health())?;
         self.0.check_if_idle().await;
         Ok(())
     }
@@ -60,6 +82,7 @@ struct Retrying {
     settings: Rc<Settings>,
     context: SinkContext,
     writer: Option<Writer>,
+    collisions: Collisions,
     failures: i64,
     failed_connects: i64,
     /// No `put` has come since the last check.
@@ -67,7 +90,7 @@ struct Retrying {
 }
 
 impl Retrying {
-    /// Shows an outage in the status before a record meets it. Only a `put` can fail the task.
+    /// Shows an outage in the status before a record meets it. This never fails the task.
     async fn check_if_idle(&mut self) {
         let was_idle = std::mem::replace(&mut self.is_idle, true);
         if !was_idle || self.failures > 0 || self.failed_connects > 0 {
@@ -105,9 +128,12 @@ impl Retrying {
             }
         };
         self.failed_connects = 0;
-        writer.put(records, &self.context).await.map_err(|error| self.after_error(error))?;
+        writer
+            .put(records, &self.context, &mut self.collisions)
+            .await
+            .map_err(|error| self.after_error(error))?;
         (self.writer, self.failures) = (Some(writer), 0);
-        Ok(())
+        self.collisions.check(false, self.context.health())
     }
 
     fn after_connect_error(&mut self, error: Error) -> Error {

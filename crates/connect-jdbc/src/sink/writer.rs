@@ -7,6 +7,7 @@ use std::rc::Rc;
 
 use connect_api::{Error, ErrorKind, Result, SinkContext, SinkRecord};
 
+use super::collisions::Collisions;
 use super::event::{Action, Event};
 use super::ledger::{Fate, Ledger};
 use super::losses::Losses;
@@ -61,7 +62,12 @@ impl Writer {
         self.connection.texts("SELECT 1").await.map(drop)
     }
 
-    pub async fn put(&mut self, records: &[SinkRecord], context: &SinkContext) -> Result<()> {
+    pub async fn put(
+        &mut self,
+        records: &[SinkRecord],
+        context: &SinkContext,
+        collisions: &mut Collisions,
+    ) -> Result<()> {
         let (mut steps, mut refused) = (Vec::with_capacity(records.len()), Vec::new());
         self.connection.set_zone(&self.settings.calendar, context.health()).await?;
         self.statements.script.offset_minutes = self.connection.offset_minutes();
@@ -83,7 +89,7 @@ impl Writer {
             }));
             steps.retain(|step| ledger.fate(step.0.record) == Fate::New);
         }
-        self.write(&steps, &mut refused).await?;
+        self.write(&steps, &mut refused, collisions).await?;
         if let Some(ledger) = &self.ledger {
             ledger.store(&mut self.connection, refused.iter().map(|(record, _)| *record)).await?;
         }
@@ -120,22 +126,33 @@ impl Writer {
         &mut self,
         steps: &[Step<'a>],
         refused: &mut Vec<(&'a SinkRecord, Error)>,
+        collisions: &mut Collisions,
     ) -> Result<()> {
+        let may_replay_deletes = self.ledger.is_none() && (self.settings.deletes || self.settings.truncates);
         let mut parts = vec![steps];
         while let Some(part) = parts.pop() {
             let error = match self.attempt(part).await {
-                Ok(()) => continue,
+                Ok(()) => {
+                    for (event, plan) in part {
+                        collisions.on_written(event, plan);
+                    }
+                    continue;
+                }
                 Err(error) if error.kind() == ErrorKind::Data => error,
                 Err(error) => return Err(error),
             };
             if let [(event, plan)] = part {
-                let mut error = self.trimmed(key_guard::explain(plan, error));
+                let is_collision = key_guard::has_refused(&error);
+                let mut error = if is_collision { key_guard::refusal(plan) } else { self.trimmed(error) };
                 // PostgreSQL does not say which value is too long or too large.
                 if let Some(target) = widening::too_narrow(&self.settings, plan, event, &mut String::new()) {
                     error = error.context(format_args!("the column {} is too narrow", target.column.name));
                 }
                 let error = error.context(format_args!("table {}", plan.table));
-                refused.push((event.record, self.refusal(event.record, error)?));
+                match self.refusal(event.record, error) {
+                    Err(error) if is_collision && may_replay_deletes => collisions.add(event, plan, error),
+                    refusal => refused.push((event.record, refusal?)),
+                }
             } else if part.is_empty() {
                 return Err(Error::failed(error));
             } else {

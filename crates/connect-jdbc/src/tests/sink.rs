@@ -140,14 +140,11 @@ fn a_table_of_the_original_gets_milliseconds() -> Result<()> {
 
 #[test]
 fn without_tolerance_a_refused_record_leaves_nothing_of_its_batch() {
-    let required =
-        SchemaBuilder::structure().field("id", Type::Int32).field("more", Schema::of(Type::Int32)).build();
     let cases = [
         (record(1, None), "UNIQUE constraint failed"),
         (Record::new("a.b".into(), Data::NULL), "delete.enabled=true"),
         (Record::new("a.b".into(), Data::schemaless(1i32)), "schemas.enable=true"),
         (Record::new("other".into(), "text"), "auto.create=true"),
-        (Record::new("a.b".into(), Struct::new(required)), "is not optional and has no default"),
     ];
     for (bad, advice) in cases {
         let file = File::new("CREATE TABLE \"a.b\" (id INTEGER PRIMARY KEY, word TEXT)");
