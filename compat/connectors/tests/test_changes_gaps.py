@@ -141,7 +141,8 @@ def changes(is_postgres):
     }
 
 
-@pytest.mark.parametrize("is_stopped", [True, pytest.param(False, marks=pytest.mark.full)])
+@pytest.mark.full
+@pytest.mark.parametrize("is_stopped", [True, False])
 def test_only_ddl_that_changes_existing_rows_is_a_gap(source, is_stopped):
     cases = changes(source.is_postgres)
     labels = "@_e" if source.is_postgres else "enum('a', 'b')"
@@ -217,3 +218,36 @@ def test_a_snapshot_fails_at_a_column_without_permission(source):
     source.sql(f"grant select (id) on t to {user}")
     source.worker.put(source.name, source.config | {"database.user": user, "database.password": "own-secret"})
     assert "denied" in source.worker.failure(source.name)
+
+
+@pytest.mark.full
+def test_the_defaults_of_the_server_change_no_read(source):
+    if source.is_postgres:
+        kinds = "at timestamptz, b bytea"
+        change = f"alter database {source.name} set"
+        defaults = {"extra_float_digits": -10, "datestyle": "German", "bytea_output": "escape", "timezone": "Japan"}
+    else:
+        kinds = "at timestamp(6), b blob"
+        change = "set global"
+        defaults = {"sql_select_limit": 1, "max_sort_length": 64, "time_zone": "+09:00", "sql_mode": "ANSI"}
+    source.sql(f"create table t (id int primary key, s text not null, f double precision, {kinds})")
+
+    def insert(id):
+        source.sql(f"insert into t values ({id}, '{'x' * 200}{9 - id}', 0.123456789012, '2020-01-02 09:00:00', 'ab')")
+
+    try:
+        for key, value in defaults.items():
+            source.sql(f"{change} {key} = {value!r}")
+        for id in range(3):
+            insert(id)
+        source.start({"incremental.snapshot.chunk.size": 1})
+        insert(3)
+        source.snapshot(1, "t", {"surrogate-key": "s"})
+        rows = source.rows("t", 8)
+    finally:
+        for key in defaults:
+            source.sql(f"{change} {key} = default")
+    assert [row["id"] for row in rows] == [0, 1, 2, 3, 3, 2, 1, 0]
+    assert {(row["f"], row["at"], row["b"]) for row in rows} == {
+        (0.123456789012, "2020-01-02T00:00:00.000000Z", "YWI=")
+    }
