@@ -11,7 +11,7 @@ use crate::Settings;
 use crate::envelope::new_id;
 
 /// The starts of the names of the offset's members that this crate adds.
-const OWN_MEMBERS: [&str; 4] = ["capture_", "transaction_", "incremental_snapshot_", "signal_"];
+const OWN_MEMBERS: [&str; 4] = ["barnabas.", "transaction_", "incremental_snapshot_", "signal_"];
 
 pub(crate) struct Outbox {
     pub records: Vec<SourceRecord>,

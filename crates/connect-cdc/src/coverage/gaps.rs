@@ -14,8 +14,8 @@ use connect_api::{Health, JsonMap, Result};
 use super::filters;
 use crate::{ChunkQuery, Chunks, Row, Settings, TableDefinition, TableId};
 
-const FILTERS: &str = "capture_filters";
-const SHAPES: &str = "capture_shapes";
+const FILTERS: &str = "barnabas.filters";
+const SHAPES: &str = "barnabas.shapes";
 const SAMPLE_ROWS: usize = 100;
 /// The time that the log has for the inserts before the status warns.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
