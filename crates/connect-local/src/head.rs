@@ -8,8 +8,6 @@ use connect_api::SourceOffset;
 use xxhash_rust::xxh3::xxh3_64;
 
 const HEAD_BYTES_MAX: usize = 1024;
-const HEAD_BYTES: &str = "head_bytes";
-const HEAD_HASH: &str = "head_hash";
 
 pub fn read_head(file: &File) -> io::Result<Vec<u8>> {
     let mut head = vec![0; HEAD_BYTES_MAX];
@@ -18,15 +16,27 @@ pub fn read_head(file: &File) -> io::Result<Vec<u8>> {
     Ok(head)
 }
 
-/// The offset with the members that describe `head`.
-pub fn with_head(offset: &SourceOffset, head: &[u8]) -> SourceOffset {
-    offset.with_number(HEAD_BYTES, head.len() as i64).with_number(HEAD_HASH, hash(head))
+/// The names of the members with which an offset describes a head.
+pub struct HeadMembers {
+    pub bytes: &'static str,
+    pub hash: &'static str,
 }
 
-/// Whether `head` continues the one that the offset describes. `None` if it describes none.
-pub fn has_head(offset: &SourceOffset, head: &[u8]) -> Option<bool> {
-    let size = usize::try_from(offset.get_i64(HEAD_BYTES)?).ok()?;
-    Some(head.get(..size).map(hash) == Some(offset.get_i64(HEAD_HASH)?))
+impl HeadMembers {
+    pub fn add(&self, offset: &SourceOffset, head: &[u8]) -> SourceOffset {
+        offset.with_number(self.bytes, head.len() as i64).with_number(self.hash, hash(head))
+    }
+
+    /// An offset that an operator has set may lack them.
+    pub fn are_in(&self, offset: &SourceOffset) -> bool {
+        self.matches(offset, &[]).is_some()
+    }
+
+    /// Whether `head` continues the one that the offset describes. `None` if it describes none.
+    pub fn matches(&self, offset: &SourceOffset, head: &[u8]) -> Option<bool> {
+        let size = usize::try_from(offset.get_i64(self.bytes)?).ok()?;
+        Some(head.get(..size).map(hash) == Some(offset.get_i64(self.hash)?))
+    }
 }
 
 /// The hash has 53 bits, so that it survives JSON tools that read numbers as doubles.

@@ -1,7 +1,7 @@
 //! The open input of the file source. It notices when its file is truncated, or when another file takes its name.
 //!
-//! Kafka's offset holds only a position. Unless the file is tiny, the offset also has a hash of its first bytes, which
-//! shows that the file was replaced while the task was down.
+//! Kafka's offset holds only a position. Ours also has a hash of the first bytes that were read, which shows that the
+//! file was replaced while the task was down. The REST API hides those members because of their prefix.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
@@ -14,12 +14,11 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::fs::OFlags;
 
 use crate::encoding::Decoder;
-use crate::head::{has_head, read_head};
+use crate::head::{HeadMembers, read_head};
 use crate::lines::{Line, Lines};
 
 const LINE_BYTES_MAX: usize = 64 << 20;
-/// The offset of a smaller file, as in Kafka's quick start, stays exactly as Kafka writes it.
-const HASHED_BYTES_MIN: usize = 64;
+pub const HEAD: HeadMembers = HeadMembers { bytes: "barnabas.head_bytes", hash: "barnabas.head_hash" };
 /// A writer that has been silent for so long will hardly end its line.
 const UNFINISHED_TIME_MAX: Duration = Duration::from_secs(10);
 const ROTATION_ADVICE: &str = "LogTailSourceConnector follows files that are rotated";
@@ -90,16 +89,16 @@ impl Input {
 
     /// Starts again if the stored offset is that of other content.
     pub fn check_head(&mut self, stored: &SourceOffset) -> io::Result<()> {
-        if self.read_position() > 0 && has_head(stored, &self.head) == Some(false) {
+        if self.read_position() > 0 && HEAD.matches(stored, &self.head) == Some(false) {
+            self.health.clear_warning("mid-line");
             self.report_restart("was replaced while the task was stopped");
             self.seek(0)?;
         }
         Ok(())
     }
 
-    /// The first bytes, if the offset should have their hash.
-    pub fn hashed_head(&self) -> Option<&[u8]> {
-        (self.head.len() >= HASHED_BYTES_MIN).then_some(&self.head[..])
+    pub fn head(&self) -> &[u8] {
+        &self.head
     }
 
     pub fn can_resume(&self) -> bool {
@@ -213,7 +212,8 @@ impl Input {
                 "No line of {} ends at the stored offset {offset}, where the task continues. If the file was replaced, reset the connector's offsets to read its start. {ROTATION_ADVICE}.",
                 self.name
             );
-            self.health.report_gap("rewritten", text);
+            // An operator may have chosen the offset, so no gap is known.
+            self.health.warn("mid-line", text);
         }
         Ok(())
     }

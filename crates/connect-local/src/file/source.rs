@@ -9,9 +9,8 @@ use connect_api::{
 };
 
 use super::file_name;
-use super::input::Input;
+use super::input::{HEAD, Input};
 use crate::encoding::{self, Decoder};
-use crate::head::with_head;
 use crate::idle::Idle;
 use crate::lines::Line;
 
@@ -142,13 +141,14 @@ impl FileSourceTask {
         let Some(input) = &mut self.input else { return Ok(Vec::new()) };
         let lines = read_lines(input, self.config.integer("batch.size").max(1) as usize)?;
         let can_resume = input.can_resume();
-        let plain = SourceOffset::number(POSITION, 0);
-        let identity =
-            input.hashed_head().map(|head| with_head(&plain, head).with_number(POSITION, 0)).unwrap_or(plain);
+        let identity_of = |head| HEAD.add(&SourceOffset::number(POSITION, 0), head).with_number(POSITION, 0);
+        let identity = identity_of(input.head());
         let timestamp = SystemTime::now().duration_since(UNIX_EPOCH).ok().map(|time| time.as_millis() as i64);
         let record = |line: Line| {
             let record = Record { timestamp, ..Record::new(self.topic.clone(), Data::from(line.text)) };
-            let offset = identity.with_number(POSITION, line.end as i64);
+            // The bytes after the offset may change without harm.
+            let partial = input.head().get(..line.end as usize).map(identity_of);
+            let offset = partial.as_ref().unwrap_or(&identity).with_number(POSITION, line.end as i64);
             if can_resume { record.at(&self.partition, offset) } else { record.into() }
         };
         Ok(lines.into_iter().map(record).collect())

@@ -9,9 +9,10 @@ use std::time::Instant;
 use connect_api::{Result, SourceOffset, SourcePartition, Str};
 
 use super::entries::{Entries, Rules};
-use crate::head::{has_head, read_head, with_head};
+use crate::head::{HeadMembers, read_head};
 use crate::lines::{Line, Lines};
 
+pub const HEAD: HeadMembers = HeadMembers { bytes: "head_bytes", hash: "head_hash" };
 const POSITION: &str = "position";
 const FILE: &str = "file";
 /// The most lines, and about the most bytes, of one turn. Then the next file is read.
@@ -48,7 +49,7 @@ pub struct Followed {
     /// The members of an offset that describe `head`.
     identity: SourceOffset,
     /// The position after the last entry that was given out.
-    position: u64,
+    pub position: u64,
     lines: Lines,
     entries: Entries,
 }
@@ -65,7 +66,7 @@ impl Followed {
         let (head, size) = (read_head(&file)?, file.metadata()?.len());
         let resumed = stored.and_then(|offset| {
             let position = u64::try_from(offset.get_i64(POSITION)?).ok()?;
-            (has_head(offset, &head)? && position <= size).then_some(position)
+            (HEAD.matches(offset, &head)? && position <= size).then_some(position)
         });
         let position = file.seek(SeekFrom::Start(resumed.unwrap_or(0)))?;
         Ok(Followed {
@@ -167,5 +168,10 @@ pub fn warn_of_truncation(path: &str, rules: &Rules) {
 
 /// The offset at the start of a file.
 pub fn identity(path: &str, head: &[u8]) -> SourceOffset {
-    with_head(&SourceOffset::new([(FILE, path)]), head).with_number(POSITION, 0)
+    HEAD.add(&blank_offset(path), head).with_number(POSITION, 0)
+}
+
+/// An offset that belongs to no content. It stands for a deleted one, because a task cannot delete offsets.
+pub fn blank_offset(path: &str) -> SourceOffset {
+    SourceOffset::new([(FILE, path)]).with_number(POSITION, 0)
 }

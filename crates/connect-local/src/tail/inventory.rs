@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use connect_api::{SourceOffset, SourcePartition};
 
-use crate::head::{has_head, read_head};
+use super::followed::HEAD;
+use crate::head::read_head;
 
 const FILES: &str = "files";
 /// The offset must fit into a record.
@@ -22,21 +23,26 @@ pub struct Listed {
     pub final_size: Option<u64>,
     pub path: String,
     pub inode: u64,
+    /// Lines of the file were sent. If it has no offset all the same, an operator has deleted that.
+    pub has_offset: bool,
 }
 
 impl Listed {
     /// Whether the file at `path`, which has the inode, is this one. File systems use the inodes of deleted files again.
     pub fn is_at(&self, path: &Path, offset: Option<&SourceOffset>) -> bool {
-        let Some(offset) = offset else { return stem(path) == stem(Path::new(&self.path)) };
+        // The kubelet rotates the target of a link, which has another name.
+        let target_stem = |path: &Path| stem(std::fs::read_link(path).as_deref().unwrap_or(path));
+        let Some(offset) = offset else { return target_stem(path) == target_stem(Path::new(&self.path)) };
         let head = File::open(path).and_then(|file| read_head(&file));
-        head.is_ok_and(|head| has_head(offset, &head) == Some(true))
+        head.is_ok_and(|head| HEAD.matches(offset, &head) == Some(true))
     }
 }
 
 pub type Inventory = BTreeSet<Listed>;
 
+/// The REST API hides it because of the prefix.
 pub fn partition() -> SourcePartition {
-    SourcePartition::new([("inventory", FILES)])
+    SourcePartition::new([("barnabas.inventory", FILES)])
 }
 
 pub fn to_offset(inventory: &Inventory) -> SourceOffset {
@@ -47,15 +53,20 @@ pub fn to_offset(inventory: &Inventory) -> SourceOffset {
         if bytes > BYTES_MAX {
             break;
         }
-        rows.push(serde_json::json!([file.path, file.inode, file.final_size]));
+        rows.push(serde_json::json!([file.path, file.inode, file.final_size, file.has_offset]));
     }
     // The members of an offset cannot be arrays.
     SourceOffset::new([(FILES, serde_json::Value::Array(rows).to_string())])
 }
 
 pub fn parse(offset: &SourceOffset) -> Option<Inventory> {
-    let rows: Vec<(String, u64, Option<u64>)> = serde_json::from_str(offset.get(FILES)?.as_str()?).ok()?;
-    Some(rows.into_iter().map(|(path, inode, final_size)| Listed { final_size, path, inode }).collect())
+    let rows: Vec<(String, u64, Option<u64>, bool)> =
+        serde_json::from_str(offset.get(FILES)?.as_str()?).ok()?;
+    Some(
+        rows.into_iter()
+            .map(|(path, inode, final_size, has_offset)| Listed { final_size, path, inode, has_offset })
+            .collect(),
+    )
 }
 
 /// For each file, whether its writer has moved on to another file of the same stem.

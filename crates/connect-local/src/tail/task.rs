@@ -15,7 +15,7 @@ use connect_api::{
 use glob::Pattern;
 
 use super::entries::Rules;
-use super::followed::{self, Followed};
+use super::followed::{self, Followed, HEAD};
 use super::inventory::{self, Inventory, Listed};
 use super::renamed::{self, Renamed, Search};
 use crate::encoding::Decoder;
@@ -139,7 +139,7 @@ impl TailTask {
     /// Closes quiet files, and opens new and changed ones. Returns the last entries of the closed files.
     async fn scan(&mut self, now: Instant) -> Result<Vec<SourceRecord>> {
         let mut warnings = HashSet::new();
-        let mut found = self.matches(&mut warnings)?;
+        let found = self.matches(&mut warnings)?;
         let ids: HashSet<FileId> = found.iter().map(|(_, metadata)| id_of(metadata)).collect();
         if !self.has_scanned {
             let paths = found.iter().map(|(path, _)| path.as_path()).collect();
@@ -147,26 +147,27 @@ impl TailTask {
         }
         self.find_renamed(&ids);
         self.find_missing(&found, now).await?;
-        let mut listed = self.list_matching(&found);
-        found.retain(|(_, metadata)| self.needs_opening(metadata));
-        found.sort_by_key(|(_, metadata)| metadata.modified().ok());
-        let is_crowded = self.open.len() + self.renamed.len() + found.len() > OPEN_FILES_MAX;
+        let mut changed: Vec<_> = found.iter().filter(|(_, metadata)| self.needs_opening(metadata)).collect();
+        changed.sort_by_key(|(_, metadata)| metadata.modified().ok());
+        let is_crowded = self.open.len() + self.renamed.len() + changed.len() > OPEN_FILES_MAX;
         let mut records = self.close_quiet_files(&ids, is_crowded, now)?;
         while self.open.len() < OPEN_FILES_MAX
             && let Some(renamed) = self.renamed.pop()
         {
             self.open_renamed(&renamed)?;
         }
-        for (path, _) in found {
+        for (path, _) in changed {
             if self.open.len() < OPEN_FILES_MAX {
-                warnings.extend(self.open_file(&path).await?);
+                warnings.extend(self.open_file(path, &mut records).await?);
             }
         }
+        let mut listed = self.list_matching(&found);
         for (id, file) in self.open.iter().filter(|(id, _)| !ids.contains(id)) {
             listed.insert(Listed {
                 final_size: Some(file.size()?),
                 path: file.path.to_string(),
                 inode: id.1,
+                has_offset: file.position > 0,
             });
         }
         if listed != self.inventory {
@@ -196,14 +197,19 @@ impl TailTask {
 
     /// The matching files that are still written, or not read to their ends.
     fn list_matching(&self, found: &[(PathBuf, Metadata)]) -> Inventory {
-        let open: HashMap<_, _> = self.open.iter().map(|(id, file)| (*id, file.read_position())).collect();
+        let open: HashMap<_, _> = self.open.iter().map(|(id, file)| (*id, file)).collect();
         let mut listed = Inventory::new();
         for ((path, metadata), is_rotated) in found.iter().zip(inventory::find_rotated(found)) {
             let id = id_of(metadata);
-            let read = open.get(&id).copied().or(self.closed.get(&id).map(|closed| closed.size));
-            if !is_rotated || read.unwrap_or(0) < metadata.len() {
+            let (read, sent) = match (open.get(&id), self.closed.get(&id)) {
+                (Some(file), _) => (file.read_position(), file.position),
+                (None, Some(closed)) => (closed.size, followed::position_of(&closed.offset)),
+                (None, None) => (0, 0),
+            };
+            if !is_rotated || read < metadata.len() {
+                let final_size = is_rotated.then_some(metadata.len());
                 let path = path.to_string_lossy().into_owned();
-                listed.insert(Listed { final_size: is_rotated.then_some(metadata.len()), path, inode: id.1 });
+                listed.insert(Listed { final_size, path, inode: id.1, has_offset: sent > 0 });
             }
         }
         listed
@@ -236,7 +242,10 @@ impl TailTask {
                     .await
                     .map_err(Error::failed)?,
             };
-            if file.final_size.is_some_and(|size| size <= offset.as_ref().map_or(0, followed::position_of)) {
+            let offset = offset.filter(|offset| HEAD.are_in(offset));
+            let is_dismissed = file.has_offset && offset.is_none();
+            let position = offset.as_ref().map_or(0, followed::position_of);
+            if is_dismissed || file.final_size.is_some_and(|size| size <= position) {
                 continue;
             }
             let path = present.cloned().or_else(|| search.find(former, file.inode));
@@ -386,7 +395,7 @@ impl TailTask {
     }
 
     /// Returns a warning if the file cannot be read. One such file does not stop the others.
-    async fn open_file(&mut self, path: &Path) -> Result<Option<String>> {
+    async fn open_file(&mut self, path: &Path, records: &mut Vec<SourceRecord>) -> Result<Option<String>> {
         let open = || -> io::Result<_> {
             let file = File::open(path)?;
             let id = id_of(&file.metadata()?);
@@ -410,12 +419,17 @@ impl TailTask {
         };
         let name = path.to_string_lossy().into_owned().into();
         let file = Followed::new(name, file, partition, offset.as_ref(), &self.rules)?;
-        if was_followed
-            && !file.has_resumed
-            && offset.is_some_and(|offset| followed::path_of(&offset) == *file.path)
-            && !self.inventory.iter().any(is_predecessor)
+        if !file.has_resumed
+            && let Some(stale) = offset.filter(|offset| HEAD.are_in(offset))
         {
-            followed::warn_of_truncation(&file.path, &self.rules);
+            if was_followed
+                && followed::path_of(&stale) == *file.path
+                && !self.inventory.iter().any(is_predecessor)
+            {
+                followed::warn_of_truncation(&file.path, &self.rules);
+            }
+            // If the file stays empty, the next start would take the stale offset for a truncation.
+            records.push(SourceRecord::offset_only(&file.partition, followed::blank_offset(&file.path)));
         }
         self.open.push_back((id, file));
         Ok(None)

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::UNIX_EPOCH;
 
 use connect_api::testing::{SinkTest, SourceTest, run};
-use connect_api::{Data, Record, Value};
+use connect_api::{Data, Record, SourceOffset, Value};
 use connect_local::{FileSink, FileSource};
 
 use crate::{append, assert_warnings, values};
@@ -102,8 +102,8 @@ fn the_source_reads_a_truncated_file_from_its_start() {
         source.commit().await.unwrap();
         fs::write(file.path(), "longer again\n").unwrap();
         source.crash().await.unwrap();
-        assert_eq!(take(&mut source, 1).await, [" again"]);
-        assert_warnings(&source, &["ends at the stored offset 6"]);
+        assert_eq!(take(&mut source, 1).await, ["longer again"]);
+        assert_warnings(&source, &["was replaced while the task was stopped"]);
     });
 }
 
@@ -221,5 +221,28 @@ fn the_source_notices_another_file_with_a_line_end_at_its_offset() {
         fs::write(file.path(), "top\n".to_owned() + &"new\n".repeat(30)).unwrap();
         assert_eq!(take(&mut source, 1).await, ["top"]);
         assert_warnings(&source, &["was replaced while the task was stopped"]);
+    });
+}
+
+#[test]
+fn neither_an_edit_after_the_offset_nor_an_altered_offset_is_a_gap() {
+    run(async {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        append(file.path(), "one\n".repeat(20));
+        let mut source = start(file.path(), &[]).await;
+        take(&mut source, 1).await;
+        source.restart().await.unwrap();
+        fs::write(file.path(), "one\ntwo\n").unwrap();
+        assert_eq!(take(&mut source, 1).await, ["two"]);
+        assert_warnings(&source, &[]);
+        let (partition, offset) = source.offsets().pop_first().unwrap();
+        assert!(offset.to_json().keys().all(|name| name == "position" || name.starts_with("barnabas.")));
+        for (position, line) in [(4, "two"), (5, "wo")] {
+            source.set_offset(partition.clone(), SourceOffset::number("position", position));
+            source.crash().await.unwrap();
+            assert_eq!(take(&mut source, 1).await, [line]);
+            assert!(!source.warnings().concat().contains("Gap"));
+        }
+        assert_warnings(&source, &["ends at the stored offset 5"]);
     });
 }

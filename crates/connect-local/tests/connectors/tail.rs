@@ -248,3 +248,46 @@ fn only_a_rotation_that_deletes_unread_lines_gives_a_warning() {
         });
     });
 }
+
+#[test]
+fn an_empty_file_with_the_inode_of_a_deleted_one_is_no_gap() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("app.log");
+        let rotated = folder.path().join("app.log.1");
+        append(&log, "a\n");
+        let mut source = start(folder.path(), "app.log", &[]).await;
+        take(&mut source, 1).await;
+        source.restart().await.unwrap();
+        fs::rename(&log, &rotated).unwrap();
+        append(&log, "b\n");
+        take(&mut source, 1).await;
+        source.restart().await.unwrap();
+        fs::rename(&log, folder.path().join("app.log.2")).unwrap();
+        fs::write(&rotated, "").unwrap();
+        fs::rename(&rotated, &log).unwrap();
+        for _ in 0..2 {
+            assert_idle(&mut source).await;
+            assert_warnings(&source, &[]);
+            source.restart().await.unwrap();
+        }
+    });
+}
+
+#[test]
+fn a_file_behind_a_link_is_found_without_an_offset() {
+    run(async {
+        let folder = tempfile::tempdir().unwrap();
+        let log = folder.path().join("0.log");
+        append(&log, "");
+        std::os::unix::fs::symlink(&log, folder.path().join("pod.log")).unwrap();
+        let mut source = start(folder.path(), "pod.log", &[]).await;
+        assert_idle(&mut source).await;
+        source.restart().await.unwrap();
+        append(&log, "a\n");
+        fs::rename(&log, folder.path().join("0.log.20260101-120000")).unwrap();
+        append(&log, "b\n");
+        assert_eq!(take(&mut source, 2).await, ["a", "b"]);
+        assert_warnings(&source, &[]);
+    });
+}
