@@ -251,14 +251,14 @@ def test_long_numbers_keep_their_digits_in_values_offsets_and_keys(kafka, worker
 
 @pytest.mark.full
 def test_the_source_reads_ties_across_pages_and_reports_a_page_of_them(kafka, worker, name):
-    items = [{"id": id, "at": at} for id, at in enumerate([1, 1, 2, 2, 3, 4, 4])]
+    items = [{"id": id, "at": at} for id, at in enumerate([1, 2, 3, 3, 4, 5, 5])]
     with Mock(lambda it: (200, [item for item in items if item["at"] > int(it.query["at"] or 0)][:3], {})) as mock:
         config = {"url": mock.url + "/?at=${offset}&limit=3", "http.offset.mode": "CHAINING"}
         worker.put(name, POLL | JSON | config | {"http.offset.json.pointer": "/at", "topic.name.pattern": name})
         mock.wait(10)
         assert [json.loads(value) for value in values(kafka, name, 7)] == items
         assert not worker.jobs(name)[1].get("warnings")
-        items.extend([{"at": 5}] * 4)
+        items.extend([{"at": 6}] * 4)
         worker.warning(name, "had the same offset")
 
 

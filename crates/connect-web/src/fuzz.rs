@@ -238,7 +238,7 @@ fn paging_loses_no_record_and_repeats_only_after_a_crash() {
         for round in 0..60 {
             length += if round < 30 { random.below(4) } else { 0 };
             let place = paging.resume(stored.as_ref()).unwrap();
-            let first: u64 = place.offset.parse().unwrap();
+            let first: u64 = place.requested().parse().unwrap();
             let items: Vec<_> =
                 (first..length.min(first + 4)).map(|number| json!({"after": number + 1})).collect();
             let page = paging
@@ -344,16 +344,15 @@ fn long_numbers_keep_their_digits_and_all_else_is_parsed_as_usual() {
 #[test]
 fn records_with_equal_offsets_are_read_once_unless_they_fill_a_page() {
     each_seed(200, |random| {
-        let mut sizes = vec![2];
-        sizes.extend((0..random.below(6)).map(|_| 1 + random.below(5) as usize));
+        let sizes: Vec<_> = (0..random.below(9)).map(|_| *pick(&[1, 1, 1, 2, 3, 4, 5], random)).collect();
         let times = (1u64..).zip(&sizes).flat_map(|(time, size)| std::iter::repeat_n(time, *size));
         let all: Vec<Json> = times.enumerate().map(|(id, time)| json!({"id": id, "after": time})).collect();
         let paging = paging("CHAINING");
-        let mut ties = Ties::new("after=&limit=4");
+        let mut ties = Ties::new("after=&version=2&limit=4");
         let mut place = paging.resume(None).unwrap();
         let mut written = Vec::new();
         for _ in 0..20 {
-            let after = place.offset.parse().ok();
+            let after = place.requested().parse().ok();
             let items: Vec<_> = all.iter().filter(|item| item["after"].as_u64() > after).take(4).collect();
             let page = paging.page(&place, json!({"items": items}), &mut ties).unwrap();
             written.extend(page.records.into_iter().map(|(item, _)| item));
@@ -362,4 +361,23 @@ fn records_with_equal_offsets_are_read_once_unless_they_fill_a_page() {
         assert_eq!(written == all, sizes.iter().all(|size| *size <= 4));
         assert_eq!(ties.has_filled_page, sizes.iter().any(|size| *size >= 4));
     });
+}
+
+#[test]
+fn unique_offsets_are_stored_as_they_are_and_changed_records_are_not_repeated() {
+    let paging = paging("CHAINING");
+    let mut ties = Ties::default();
+    let mut place = paging.resume(None).unwrap();
+    let mut written = Vec::new();
+    for round in 0..6 {
+        let after: u64 = place.requested().parse().unwrap();
+        let items: Vec<_> = (after + 1..=6).take(3).map(|id| json!({"after": id, "views": round})).collect();
+        let page = paging.page(&place, json!({"items": items}), &mut ties).unwrap();
+        written.extend(page.records.iter().map(|(item, _)| item["after"].to_string()));
+        place = page.next;
+        let mut shown = place.stored().to_json();
+        shown.retain(|name, _| !name.starts_with("barnabas."));
+        assert_eq!(Json::Object(shown), json!({"offset": written.last()}));
+    }
+    assert_eq!(written.concat(), "123456");
 }

@@ -3,6 +3,8 @@
 //! A page that does not move the offset, such as the last one of a cursor, is asked for again. The place then has the
 //! count and the digest of the records that are written. If the page still begins with them, they are left out.
 
+use std::ops::Range;
+
 use aws_lc_rs::digest::{Context, SHA256};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Config, ConfigError, Error, Result, SourceOffset};
@@ -15,26 +17,63 @@ use crate::long_numbers;
 pub const MODES: &[&str] = &["SIMPLE_INCREMENTING", "CHAINING", "CURSOR_PAGINATION"];
 const DATA: &str = "http.response.data.json.pointer";
 const INITIAL: &str = "http.initial.offset";
+/// The REST API hides this member of an offset because of its prefix.
+const OVERLAP: &str = "barnabas.overlap";
 const OFFSET_BYTES_MAX: usize = 8192;
 /// Each record holds a copy of the offset, so a small answer could take gigabytes.
 const OFFSET_COPIES_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Place {
-    /// The value of `${offset}`.
     pub offset: String,
     written: Option<(usize, String)>,
+    overlap: Option<Overlap>,
+}
+
+/// The records at the end of a page that have its last offset. The next request includes them, to find their ties.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Overlap {
+    /// The offset of the record before them.
+    before: String,
+    count: usize,
+    digest: String,
 }
 
 impl Place {
+    /// The value of `${offset}`.
+    pub fn requested(&self) -> &str {
+        self.overlap.as_ref().map_or(&self.offset, |overlap| &overlap.before)
+    }
+
+    /// The items of the response that are written already. Only `CHAINING` has `offsets`.
+    fn repeated(&self, items: &[Json], offsets: &[String]) -> Range<usize> {
+        let has_digest =
+            |range: Range<usize>, known: &str| items.get(range).is_some_and(|part| digest(part) == known);
+        let Some(overlap) = &self.overlap else {
+            let written = self.written.as_ref().filter(|(count, known)| has_digest(0..*count, known));
+            return 0..written.map_or(0, |(count, _)| *count);
+        };
+        let Some(first) = offsets.iter().position(|offset| *offset == self.offset) else { return 0..0 };
+        let end = first.saturating_add(overlap.count);
+        // A unique offset identifies its record, even if other fields have changed since.
+        let is_unique = overlap.count == 1 && offsets.get(end) != Some(&self.offset);
+        let is_written = is_unique || has_digest(first..end, &overlap.digest);
+        // Some APIs include the records of the requested offset.
+        let start = if offsets[..first].iter().all(|offset| *offset == overlap.before) { 0 } else { first };
+        start..if is_written { end } else { first }
+    }
+
     fn at(offset: impl ToString) -> Place {
-        Place { offset: offset.to_string(), written: None }
+        Place { offset: offset.to_string(), written: None, overlap: None }
     }
 
     pub fn stored(&self) -> SourceOffset {
         let mut members = vec![("offset", Json::from(&*self.offset))];
         if let Some((count, digest)) = &self.written {
             members.extend([("count", Json::from(*count)), ("digest", Json::from(&**digest))]);
+        }
+        if let Some(Overlap { before, count, digest }) = &self.overlap {
+            members.push((OVERLAP, serde_json::json!([before, count, digest]).to_string().into()));
         }
         SourceOffset::new(members)
     }
@@ -91,7 +130,14 @@ impl Paging {
             r#"The offset must be {"offset": "VALUE"} and suit http.offset.mode. Change or reset it."#;
         let count = stored.get_i64("count").and_then(|count| usize::try_from(count).ok());
         let written = count.zip(stored.get("digest").as_ref().and_then(offset_text));
-        Ok(Place { offset: offset.ok_or_else(|| Error::config(advice))?, written })
+        let overlap = match self.mode {
+            Mode::Chaining(_) => {
+                stored.get(OVERLAP).and_then(|text| serde_json::from_str(text.as_str()?).ok())
+            }
+            _ => None,
+        };
+        let overlap = overlap.map(|(before, count, digest)| Overlap { before, count, digest });
+        Ok(Place { offset: offset.ok_or_else(|| Error::config(advice))?, written, overlap })
     }
 
     pub fn lacks_data(&self, answer: &Json) -> bool {
@@ -110,41 +156,54 @@ impl Paging {
             Some(Json::Array(items)) => items,
             Some(one) => vec![one],
         };
-        let mut places = self.places(place, &items, ties)?;
+        let offsets = self.offsets(&items)?;
+        let mut places = self.places(place, &items, &offsets)?;
         let mut next =
             cursor.map(Place::at).or_else(|| places.last().cloned()).unwrap_or_else(|| place.clone());
-        if next.offset == place.offset {
+        let tail = ties.on_page(place.requested(), &offsets);
+        next.overlap = None;
+        if next.offset != place.offset {
+            next.overlap = tail.map(|first| Overlap {
+                before: offsets[first - 1].clone(),
+                count: items.len() - first,
+                digest: digest(&items[first..]),
+            });
+        } else if place.overlap.is_none() || offsets.iter().any(|offset| *offset != place.offset) {
             let written = (!items.is_empty()).then(|| (items.len(), digest(&items)));
             next.written = written.or_else(|| place.written.clone());
         }
         if let Some(last) = places.last_mut() {
             last.clone_from(&next);
         }
-        let is_start = |(count, known): &&(usize, String)| {
-            items.get(..*count).is_some_and(|start| digest(start) == *known)
+        let repeated = place.repeated(&items, &offsets);
+        let mut records: Vec<_> = items.into_iter().zip(places).collect();
+        records.drain(repeated);
+        Ok(Page { records, next })
+    }
+
+    /// The offset in each item, if the mode is `CHAINING`.
+    fn offsets(&self, items: &[Json]) -> Result<Vec<String>> {
+        let Mode::Chaining(pointer) = &self.mode else { return Ok(Vec::new()) };
+        let missing = || {
+            Error::failed(format_args!(
+                "A record has no offset at {pointer}. Check http.offset.json.pointer."
+            ))
         };
-        let skipped = place.written.as_ref().filter(is_start).map_or(0, |(count, _)| *count);
-        Ok(Page { records: items.into_iter().zip(places).skip(skipped).collect(), next })
+        items.iter().map(|item| item.pointer(pointer).and_then(offset_text).ok_or_else(missing)).collect()
     }
 
     /// The place after each item, as far as the items tell it.
-    fn places(&self, place: &Place, items: &[Json], ties: &mut Ties) -> Result<Vec<Place>> {
+    fn places(&self, place: &Place, items: &[Json], offsets: &[String]) -> Result<Vec<Place>> {
         check_copies(&place.offset, items.len())?;
+        check_copies(place.requested(), items.len())?;
         match &self.mode {
             Mode::Cursor(_) => Ok(vec![place.clone(); items.len()]),
             Mode::Incrementing => {
                 let first: i64 = place.offset.parse().map_err(Error::failed)?;
                 Ok((1..).take(items.len()).map(|count| Place::at(first.saturating_add(count))).collect())
             }
-            Mode::Chaining(pointer) => {
-                let missing = || {
-                    Error::failed(format_args!(
-                        "A record has no offset at {pointer}. Check http.offset.json.pointer."
-                    ))
-                };
-                let offsets =
-                    items.iter().map(|item| item.pointer(pointer).and_then(offset_text).ok_or_else(missing));
-                let (offsets, mut safe) = (offsets.collect::<Result<Vec<_>>>()?, place.clone());
+            Mode::Chaining(_) => {
+                let mut safe = place.clone();
                 offsets.iter().try_for_each(|offset| check_copies(offset, items.len()))?;
                 let mut after = |index: usize| {
                     // Resuming at an offset that the next record shares would lose that record.
@@ -153,16 +212,7 @@ impl Paging {
                     }
                     safe.clone()
                 };
-                let mut places: Vec<Place> = (0..offsets.len()).map(&mut after).collect();
-                if let (Some(first), Some(last)) = (ties.on_page(&place.offset, &offsets), places.last_mut())
-                {
-                    let repeated = &items[first..];
-                    *last = Place {
-                        offset: offsets[first - 1].clone(),
-                        written: Some((repeated.len(), digest(repeated))),
-                    };
-                }
-                Ok(places)
+                Ok((0..offsets.len()).map(&mut after).collect())
             }
         }
     }

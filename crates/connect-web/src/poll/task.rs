@@ -153,7 +153,7 @@ impl Polled {
 
     /// After a retriable error, `due` is the time of the next try.
     async fn ask(&mut self) -> Result<Json> {
-        let request = self.entity.request(&self.place.offset)?;
+        let request = self.entity.request(self.place.requested())?;
         let url = request.url.clone();
         let (error, asked) = match self.entity.client.send(request).await {
             Ok(response) if response.is_success() && response.is_cut => {

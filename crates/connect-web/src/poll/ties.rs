@@ -5,15 +5,17 @@ use std::collections::BTreeSet;
 
 /// Smaller pages have the same size too often by chance.
 const GUESSED_PAGE_SIZE_MIN: usize = 10;
+/// Parts of the names that APIs give to the size of a page.
+const LIMIT_WORDS: [&str; 10] =
+    ["limit", "size", "count", "per_page", "perpage", "max", "top", "take", "first", "rows"];
 
 /// What the pages of one entity have shown.
 #[derive(Default)]
 pub struct Ties {
     /// A full page had a single offset, so no request reaches the other records of that offset.
     pub has_filled_page: bool,
-    /// The numbers in the request, one of which may be the size of a page.
+    /// The numbers in the request whose names suggest the size of a page.
     limits: BTreeSet<usize>,
-    has_occurred: bool,
     largest_page: usize,
     /// Among the pages that had several offsets.
     largest_mixed_page: usize,
@@ -22,7 +24,15 @@ pub struct Ties {
 impl Ties {
     /// `request` has the query and the body.
     pub fn new(request: &str) -> Ties {
-        let limits = request.split(['=', '&', ':', ',', '}', '"', ' ', '\n']).flat_map(str::parse).collect();
+        let request = request.to_ascii_lowercase();
+        let words: Vec<&str> = request
+            .split(['=', '&', ':', ',', '}', '"', ' ', '\n'])
+            .filter(|word| !word.is_empty())
+            .collect();
+        let is_limit =
+            |name: &str| !name.contains("account") && LIMIT_WORDS.iter().any(|word| name.contains(word));
+        let limits =
+            words.windows(2).filter(|pair| is_limit(pair[0])).flat_map(|pair| pair[1].parse()).collect();
         Ties { limits, ..Ties::default() }
     }
 
@@ -34,7 +44,6 @@ impl Ties {
             self.largest_page = size;
             self.has_filled_page = false;
         }
-        self.has_occurred |= offsets.windows(2).any(|pair| pair[0] == pair[1]);
         let Some(before) = offsets.iter().rposition(|offset| offset != last) else {
             let is_limit = self.limits.contains(&size)
                 || (size == self.largest_mixed_page && size >= GUESSED_PAGE_SIZE_MIN);
@@ -44,6 +53,6 @@ impl Ties {
         self.largest_mixed_page = self.largest_mixed_page.max(size);
         // An API that includes the offset of the request sends these records again by itself.
         let is_inclusive = offsets.iter().any(|offset| offset == asked);
-        (self.has_occurred && !is_inclusive).then_some(before + 1)
+        (!is_inclusive).then_some(before + 1)
     }
 }
