@@ -313,3 +313,32 @@ def test_a_burst_that_is_trimmed_within_one_poll_is_told(worker, kafka, server, 
             burst.xadd(name, {"n": 2}, maxlen=2, approximate=False)
         burst.execute()
     worker.warning(name, "was trimmed past entries")
+
+
+@pytest.mark.full
+def test_an_old_deficit_in_the_groups_count_is_no_gap(worker, kafka, server, redis, name):
+    for _ in range(3):
+        redis.xadd(name, {"n": 1})
+    redis.xgroup_create(name, "kafka-consumer-group", "$", entries_read=1)
+    worker.run_connector(name, source(server, name))
+    until("the first read", lambda: any(it["cmd"] == "xreadgroup" for it in redis.client_list()))
+    worker.ask("PUT", f"/connectors/{name}/pause")
+    until("the pause", lambda: worker.jobs(name)[1]["state"] == "PAUSED")
+    redis.xadd(name, {"n": 2}, maxlen=1, approximate=False)
+    time.sleep(1)
+    worker.resume(name)
+    kafka.records(name, 1)
+    time.sleep(2)
+    assert not worker.complaints(name)
+
+
+@pytest.mark.full
+def test_the_source_needs_neither_xclaim_nor_xinfo(worker, kafka, server, redis, name):
+    redis.execute_command("ACL", "SETUSER", name, "on", ">secret", "~*", "+@all", "-xclaim", "-xinfo")
+    redis.xadd(name, {"n": 1})
+    redis.xgroup_create(name, "kafka-consumer-group", "0")
+    redis.xreadgroup("kafka-consumer-group", "consumer-2", {name: ">"})
+    uri = f"redis://{name}:secret@127.0.0.1:{server.port}"
+    worker.put(name, source(server, name, {"redis.uri": uri, "redis.stream.claim.idle": 1000}))
+    kafka.records(name, 1, seconds=30)
+    assert not worker.complaints(name)

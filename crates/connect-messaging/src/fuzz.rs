@@ -210,7 +210,7 @@ fn any_answer_of_redis_is_read_without_a_panic() {
     each_seed(300, |random| {
         if let Ok(value) = redis::parse_redis_value(&mutate(answer, random)) {
             stream::pending_count(value.clone(), "s");
-            assert!(!stream::is_trimmed_past(&value, value.clone(), "s"));
+            assert!(!stream::is_trimmed_past(&value, value.clone(), "s", 0));
             assert_eq!(stream::skipped_count(&value, value.clone(), "s"), None);
             stream::entries(value);
         }

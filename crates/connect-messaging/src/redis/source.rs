@@ -369,7 +369,7 @@ impl Reader {
         let skipped = stream::skipped_count(&info, groups.clone(), group);
         let has_skipped = self.skipped.is_some() && skipped > self.skipped;
         self.skipped = skipped.or(self.skipped);
-        if has_skipped || stream::is_trimmed_past(&info, groups, group) {
+        if has_skipped || stream::is_trimmed_past(&info, groups, group, self.skipped.unwrap_or(0)) {
             self.report_gap(
                 "trimmed",
                 "was trimmed past entries that the task had not read. Let it keep more entries",

@@ -100,8 +100,8 @@ fn find_group(groups: Value, name: &str) -> Option<Value> {
 }
 
 /// Whether the stream has lost entries that the group has not read, from `XINFO STREAM` and `XINFO GROUPS`. Redis has
-/// the counts since version 7.
-pub fn is_trimmed_past(stream: &Value, groups: Value, group: &str) -> bool {
+/// the counts since version 7. The group's count is known to be too low by `skipped`.
+pub fn is_trimmed_past(stream: &Value, groups: Value, group: &str, skipped: i64) -> bool {
     let compare = || {
         let group = find_group(groups, group)?;
         let removed = number(stream, "entries-added")?.checked_sub(number(stream, "length")?)?;
@@ -112,7 +112,7 @@ pub fn is_trimmed_past(stream: &Value, groups: Value, group: &str) -> bool {
             0 => delivered < id(stream, "last-generated-id")?,
             _ => delivered < id(stream, "recorded-first-entry-id")?,
         };
-        Some(has_gap && number(&group, "entries-read")? < removed)
+        Some(has_gap && number(&group, "entries-read")?.checked_add(skipped)? < removed)
     };
     compare().unwrap_or(false)
 }
