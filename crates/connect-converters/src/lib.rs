@@ -11,15 +11,17 @@ mod json_schema;
 mod limit_tests;
 mod losses;
 mod names;
+mod numbers;
 mod plain;
 mod protobuf;
 mod registry;
+pub mod times;
 
 use connect_api::Plugins;
 
 pub use json::JsonConverter;
 pub use json::parse::{Node as JsonNode, Parser as JsonParser};
-pub use json::write::numeric_decimal;
+pub use numbers::{is_double, numeric_decimal};
 
 /// Adds all converters and header converters to the catalog.
 pub fn register(plugins: &mut Plugins) {

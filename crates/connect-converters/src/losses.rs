@@ -3,14 +3,17 @@
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use connect_api::Health;
+use connect_api::{Field, Health, Schema, Value};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Loss {
     /// With the remedy, because the converters have different keys for it.
     ReplacedNull(&'static str),
+    WrittenDefault,
     Misfit,
     RoundedFloat,
+    LongNumber,
+    NarrowerFloat,
     UnknownField,
     DuplicateKey,
     TrailingText,
@@ -33,6 +36,16 @@ impl Loss {
                  is too large wraps. Correct the producer or its schema.",
             ),
             Loss::RoundedFloat => ("rounded a number to a float", "Declare it as a Decimal or a string."),
+            Loss::WrittenDefault => (
+                "written the schema's default for a null",
+                "Set its key replace.null.with.default=false (JSON) or ignore.default.for.nullables=true (the others).",
+            ),
+            Loss::LongNumber => {
+                ("rounded a long JSON number to a double", "Write JSON, or make it a string.")
+            }
+            Loss::NarrowerFloat => {
+                ("rounded a number to fit the registry's schema", "Register a wider type.")
+            }
             Loss::UnknownField => ("dropped a field that the schema lacks", "Add it to the schema."),
             Loss::DuplicateKey => ("kept only the last value of a repeated name", "Correct the producer."),
             Loss::TrailingText => {
@@ -77,8 +90,36 @@ impl Losses {
     #[cold]
     pub fn count(&self, loss: Loss, field: Option<&str>) {
         let (action, remedy) = loss.texts();
-        let place = field.map(|name| format!(", in the field {name}")).unwrap_or_default();
-        let key = format!("converter {action}{place}");
-        self.0.borrow().count_loss(&key, 1, format_args!("The converter has {action}{place}. {remedy}"));
+        let place = if field.is_some() { ", in the field " } else { "" };
+        let name = field.unwrap_or_default();
+        // Every record may come here, so only the first formats a text.
+        let key = [action, place, name].concat();
+        self.0.borrow().count_loss(
+            &key,
+            1,
+            format_args!("The converter has {action}{place}{name}. {remedy}"),
+        );
     }
+
+    /// The value to write, or the default for a null. `place` is the schema of its struct, and its field there.
+    #[inline]
+    pub fn or_default<'a>(
+        &self,
+        schema: &'a Schema,
+        value: &'a Value,
+        place: Option<(&Schema, &Field)>,
+    ) -> &'a Value {
+        if value.is_null() && schema.is_optional() && schema.default_value().is_some() {
+            match place {
+                // A CDC source counts these itself. Only it can tell a NULL from a column that its log omits.
+                Some((row, _)) if is_captured_row(row) => {}
+                _ => self.count(Loss::WrittenDefault, place.map(|(_, field)| field.name.as_str())),
+            }
+        }
+        schema.or_default(value)
+    }
+}
+
+fn is_captured_row(schema: &Schema) -> bool {
+    schema.name().is_some_and(|name| name.ends_with(".Value") || name.ends_with(".Key"))
 }

@@ -3,6 +3,7 @@
 //! The text is a row of tokens: each of `: , { } [ ] "` that no backslash escapes, and the runs between them. As in
 //! Kafka, whatever follows the first complete value is dropped, so `1,2` is the number 1.
 
+use super::text::embedded;
 use super::{convert, to_text};
 use crate::java::{Civil, DAY_MS};
 use crate::{Data, Decimal, Map, Schema, SchemaBuilder, Type, Value};
@@ -20,24 +21,63 @@ pub fn parse(text: &str) -> Data {
     Tokens(text).value(0).unwrap_or_else(|| text.into())
 }
 
-/// Like [`parse`], but text that [`to_text`] would not give back, such as `00420` or `12:30`, stays a string. Only the
-/// spacing in an array or a map may differ.
+/// Like [`parse`], but text that says more than its value, such as `00420` or `12:30`, stays a string. Another spelling
+/// of the same value, such as `19.90`, gets its type.
 pub fn parse_lossless(text: &str) -> Data {
     let guess = parse(text);
-    let is_lossless = match &guess.value {
-        Value::String(_) => true,
-        Value::Array(_) | Value::Map(_) => without_spacing(text).eq(to_text(&guess.value).bytes()),
-        other => to_text(other) == text,
-    };
+    let is_lossless = matches!(guess.value, Value::String(_)) || strip_value(text, &guess.value) == Some("");
     if is_lossless { guess } else { text.into() }
 }
 
-fn without_spacing(text: &str) -> impl Iterator<Item = u8> {
-    let mut is_quoted = false;
-    text.bytes().filter(move |byte| {
-        is_quoted ^= *byte == b'"';
-        is_quoted || !byte.is_ascii_whitespace()
-    })
+/// The rest of `text`, if it starts with a spelling of `value`.
+fn strip_value<'a>(text: &'a str, value: &Value) -> Option<&'a str> {
+    let skip_comma = |rest: &'a str| rest.strip_prefix(',').unwrap_or(rest);
+    let text = trim(text);
+    let rest = match value {
+        Value::Array(items) => {
+            let mut rest = text.strip_prefix('[')?;
+            for item in items {
+                rest = skip_comma(strip_value(rest, item)?);
+            }
+            trim(rest).strip_prefix(']')
+        }
+        Value::Map(map) => {
+            let mut rest = text.strip_prefix('{')?;
+            for (key, item) in map.iter() {
+                rest = strip_value(rest, key)?.strip_prefix(':')?;
+                rest = skip_comma(strip_value(rest, item)?);
+            }
+            trim(rest).strip_prefix('}')
+        }
+        Value::Null | Value::Boolean(_) | Value::String(_) => text.strip_prefix(&embedded(value)),
+        Value::Date(_) | Value::Time(_) | Value::Timestamp(_) => strip_time(text, value),
+        _ => strip_number(text, &to_text(value)),
+    };
+    rest.map(trim)
+}
+
+fn strip_time<'a>(text: &'a str, time: &Value) -> Option<&'a str> {
+    let written = match time {
+        // `to_text` leaves out the time at midnight.
+        Value::Timestamp(millis) => {
+            let civil = Civil::at(*millis);
+            format!("{}T{}", civil.date_text(), civil.time_text())
+        }
+        _ => to_text(time),
+    };
+    let quote = if text.starts_with('"') { "\"" } else { "" };
+    text.strip_prefix(quote)?.strip_prefix(&written)?.strip_prefix(quote)
+}
+
+fn strip_number<'a>(text: &'a str, number: &str) -> Option<&'a str> {
+    let rest = text.trim_start_matches(|next| matches!(next, '0'..='9' | '.' | '-' | '+' | 'e' | 'E'));
+    let word = &text[..text.len() - rest.len()];
+    // A plus or a leading zero marks a phone number or a code.
+    if matches!(word.trim_start_matches('-').as_bytes(), [b'+', ..] | [b'0', b'0'..=b'9', ..]) {
+        return None;
+    }
+    let decimal = |text: &str| Some(text.parse::<Decimal>().ok()?.to_big());
+    (word == number || decimal(word)? == decimal(number)?).then_some(rest)
 }
 
 /// The text that is still to be read.

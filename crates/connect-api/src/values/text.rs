@@ -46,7 +46,7 @@ fn object<'a>(entries: impl Iterator<Item = (String, &'a Value)>) -> String {
     format!("{{{}}}", entries.join(","))
 }
 
-fn embedded(value: &Value) -> String {
+pub(super) fn embedded(value: &Value) -> String {
     if matches!(value, Value::String(_) | Value::Bytes(_)) {
         quoted(&value.to_string())
     } else {

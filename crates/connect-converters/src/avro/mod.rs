@@ -13,6 +13,7 @@ use std::sync::Arc;
 use barnabas_schema_client::{Format, Stored};
 use connect_api::{Bytes, Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
 
+use crate::losses::Losses;
 use crate::registry::keys::{self, switch};
 use crate::registry::{self, Decoder, Mapping, Translation};
 pub use decimals::DecimalType;
@@ -98,7 +99,8 @@ impl Avro {
 
     /// Appends a value in Avro's binary encoding. After an error, `out` may end with a part of it.
     pub fn encode(&self, value: &Value, out: &mut Vec<u8>) -> Result<()> {
-        encode::Encoder { out, replaces_null: self.settings.replaces_null }.value(&self.root, value)
+        encode::Encoder { out, replaces_null: self.settings.replaces_null, losses: None }
+            .value(&self.root, value)
     }
 
     /// Reads one value in Avro's binary encoding. Its strings and bytes share the buffer.
@@ -147,39 +149,52 @@ fn config_def() -> ConfigDef {
         .refuse_unless("discard.type.doc.default", &["false"], "The docs and defaults of types are kept.")
 }
 
-fn mapping(config: &Config) -> Box<dyn Mapping> {
-    Box::new(Settings {
+struct AvroMapping {
+    settings: Settings,
+    losses: Losses,
+}
+
+fn mapping(config: &Config, losses: Losses) -> Box<dyn Mapping> {
+    let settings = Settings {
         has_metadata: config.boolean("connect.meta.data"),
         is_enhanced: config.boolean("enhanced.avro.schema.support"),
         scrubs_names: config.boolean("scrub.invalid.names"),
         replaces_null: !config.boolean("ignore.default.for.nullables"),
         allows_optional_keys: config.boolean("allow.optional.map.keys"),
         has_standard_decimals: config.boolean("standard.decimals"),
-    })
+    };
+    Box::new(AvroMapping { settings, losses })
 }
 
 // In Confluent's records, a schema `bytes` has its bytes without a length.
-impl Mapping for Settings {
+impl Mapping for AvroMapping {
     fn format(&self) -> Format {
         Format::Avro
     }
 
     fn translate(&self, schema: Option<&Schema>) -> Result<Translation> {
-        let avro = Avro::from_connect(schema, *self)?;
+        let avro = Avro::from_connect(schema, self.settings)?;
         let text = avro.text.clone();
+        let losses = self.losses.clone();
         let encoder = move |value: &Value| {
             if let (Wire::Bytes, Some(schema)) = (&avro.root.wire, avro.schema()) {
                 return encode::bytes_of(schema, value).map(Vec::from);
             }
             let mut out = Vec::with_capacity(128);
-            avro.encode(value, &mut out).map(|()| out)
+            encode::Encoder {
+                out: &mut out,
+                replaces_null: avro.settings.replaces_null,
+                losses: Some(&losses),
+            }
+            .value(&avro.root, value)
+            .map(|()| out)
         };
         Ok(Translation { text, message: None, encoder: Box::new(encoder) })
     }
 
     fn check_target(&self, own: &schemas::Schema, target: &schemas::Schema) -> Result<()> {
         // A schema that Connect cannot express, such as a recursive one, can still be written.
-        let connect = |schema| Avro::of(schema, *self, None).ok()?.root.schema;
+        let connect = |schema| Avro::of(schema, self.settings, None).ok()?.root.schema;
         match (connect(own), connect(target)) {
             (Some(own), Some(target)) => decimals::check_scales(&own, &target, "value"),
             _ => Ok(()),
@@ -187,7 +202,7 @@ impl Mapping for Settings {
     }
 
     fn decoder(&self, stored: &Arc<Stored>, _: &[u32], version: Option<i32>) -> Result<Decoder> {
-        let avro = Avro::of(&stored.schema, *self, version)?;
+        let avro = Avro::of(&stored.schema, self.settings, version)?;
         Ok(Rc::new(move |payload| {
             let value = match (&avro.root.wire, avro.schema()) {
                 (Wire::Bytes, Some(schema)) => decode::from_bytes(schema, payload.clone())?,

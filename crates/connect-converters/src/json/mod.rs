@@ -107,7 +107,7 @@ impl JsonConverter {
                 || envelope::opening(schema.as_ref(), style).map(|text| (Rc::from(&text[..]), text.len()));
             self.buffer.extend_from_slice(self.openings.get_or_make(schema, make)?);
         }
-        Writer { out: &mut self.buffer, style }.value(schema.as_ref(), value)?;
+        Writer { out: &mut self.buffer, style, losses: &self.losses }.value(schema.as_ref(), value)?;
         if self.has_envelope {
             self.buffer.push(b'}');
         }

@@ -11,6 +11,7 @@ use super::parse::{Node, Parser};
 use crate::budget::Budget;
 use crate::json_schema::is_union;
 use crate::losses::{Loss, Losses};
+use crate::numbers::{is_double, is_text_of};
 
 const BASE64: GeneralPurpose = GeneralPurpose::new(
     &base64::alphabet::STANDARD,
@@ -149,7 +150,7 @@ impl Reader {
             Node::Integer(text) => {
                 text.parse().map(Value::Int64).or_else(|_| text.parse().map(Value::Decimal))?
             }
-            Node::Fraction(text) if exact::is_f64(text) => float::<f64>(node).into(),
+            Node::Fraction(text) if is_double(text) => float::<f64>(node).into(),
             Node::Fraction(text) => Value::Decimal(text.parse()?),
             Node::String(text) => Value::from(&**text),
             Node::Array(_) => self.array(None, node)?,
@@ -345,13 +346,6 @@ fn float<T: std::str::FromStr + Default + PartialEq>(node: &Node<'_>) -> T {
         _ => return T::default(),
     };
     text.parse().ok().filter(|number| *number != T::default()).unwrap_or_default()
-}
-
-/// Whether the text is the float with more digits than it needs, as C prints 0.1 as `0.10000000000000001`.
-pub(crate) fn is_text_of(float: f64, text: &str) -> bool {
-    let Ok(decimal) = text.parse::<Decimal>() else { return false };
-    let precision = decimal.to_big().digits() as usize - 1;
-    format!("{float:.precision$e}").parse() == Ok(decimal)
 }
 
 fn base64(text: &str) -> Result<Bytes> {

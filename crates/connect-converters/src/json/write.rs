@@ -5,18 +5,12 @@ use std::io::Write;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use connect_api::java::DAY_MS;
-use connect_api::{Error, Logical, Map, Result, Schema, SchemaBuilder, Struct, Type, Value};
+use connect_api::{Error, Logical, Map, Result, Schema, Struct, Type, Value};
 
 use super::Style;
 use crate::json_schema::is_union;
-
-/// The parameter of a decimal that was a number in JSON.
-const IS_NUMBER: &str = "barnabas.json.number";
-
-/// A decimal that is a number in JSON, whatever `decimal.format` says. A reader could not know the scale of its Base64.
-pub fn numeric_decimal(scale: i32) -> SchemaBuilder {
-    SchemaBuilder::decimal(scale).parameter(IS_NUMBER, "true")
-}
+use crate::losses::Losses;
+use crate::numbers::IS_NUMBER;
 
 impl Style {
     /// Whether a map of this schema is an object. Otherwise it is an array of entries.
@@ -30,12 +24,13 @@ impl Style {
 pub(crate) struct Writer<'a> {
     pub out: &'a mut Vec<u8>,
     pub style: Style,
+    pub losses: &'a Losses,
 }
 
 impl Writer<'_> {
     pub fn value(&mut self, schema: Option<&Schema>, value: &Value) -> Result<()> {
         let value = match schema {
-            Some(schema) if self.style.replaces_null => schema.or_default(value),
+            Some(schema) if self.style.replaces_null => self.losses.or_default(schema, value, None),
             Some(schema) => schema.or_default_if_required(value),
             None => value,
         };
@@ -120,7 +115,11 @@ impl Writer<'_> {
             return self
                 .value(set.map(|(field, _)| &field.schema), set.map_or(&Value::Null, |(_, value)| value));
         }
-        self.list(*b"{}", value.iter(), |writer, (field, value)| {
+        let row = value.schema();
+        self.list(*b"{}", value.iter(), |writer, (field, mut value)| {
+            if writer.style.replaces_null {
+                value = writer.losses.or_default(&field.schema, value, Some((row, field)));
+            }
             writer.string(field.name.as_bytes_ref());
             writer.out.push(b':');
             writer.value(Some(&field.schema), value)

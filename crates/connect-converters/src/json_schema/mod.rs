@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use barnabas_schema_client::{Format, Stored};
-use connect_api::{Config, ConfigDef, Data, Error, Health, Plugins, Result, Schema, Value};
+use connect_api::{Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
 
 use crate::json::parse::{Parser, text_of};
 use crate::json::read::Reader;
@@ -65,7 +65,7 @@ fn config_def() -> ConfigDef {
         .refuse_unless("flatten.singleton.unions", &["true"], "A `oneOf` of one type is read as that type.")
 }
 
-fn mapping(config: &Config) -> Box<dyn Mapping> {
+fn mapping(config: &Config, losses: Losses) -> Box<dyn Mapping> {
     let replaces_null = !config.boolean("ignore.default.for.nullables");
     let settings = Settings {
         style: Style {
@@ -77,7 +77,7 @@ fn mapping(config: &Config) -> Box<dyn Mapping> {
         has_optional_properties: config.boolean("use.optional.for.nonrequired"),
         validates: config.boolean("json.fail.invalid.schema"),
     };
-    Box::new(JsonSchema { settings, losses: Losses::default() })
+    Box::new(JsonSchema { settings, losses })
 }
 
 impl Mapping for JsonSchema {
@@ -89,9 +89,10 @@ impl Mapping for JsonSchema {
         let text = text::write(schema, self.settings)?.to_string();
         let schema = schema.cloned();
         let style = self.settings.style;
+        let losses = self.losses.clone();
         let encoder = move |value: &Value| {
             let mut out = Vec::with_capacity(128);
-            Writer { out: &mut out, style }.value(schema.as_ref(), value).map(|()| out)
+            Writer { out: &mut out, style, losses: &losses }.value(schema.as_ref(), value).map(|()| out)
         };
         Ok(Translation { text, message: None, encoder: Box::new(encoder) })
     }
@@ -120,9 +121,5 @@ impl Mapping for JsonSchema {
 
     fn validates(&self) -> bool {
         self.settings.validates
-    }
-
-    fn set_health(&self, health: Health) {
-        self.losses.set_health(health);
     }
 }

@@ -39,10 +39,11 @@ impl Encoder {
     }
 
     fn set_fields(&self, message: &mut DynamicMessage, value: &Struct) -> Result<()> {
+        let row = value.schema();
         value.iter().try_for_each(|(field, value)| {
             let schema = &field.schema;
             let set = match if self.settings.replaces_null || !schema.is_optional() {
-                schema.or_default(value)
+                self.losses.or_default(schema, value, Some((row, field)))
             } else {
                 value
             } {
@@ -84,7 +85,7 @@ impl Encoder {
             (Value::Array(items), _, Some(schema)) => Proto::List(
                 items
                     .iter()
-                    .map(|item| self.single(&kind, schema, schema.or_default(item)))
+                    .map(|item| self.single(&kind, schema, self.losses.or_default(schema, item, None)))
                     .collect::<Result<_>>()?,
             ),
             (Value::Map(map), Kind::Message(descriptor), _) => {

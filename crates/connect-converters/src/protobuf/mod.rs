@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use barnabas_schema_client::{Format, Stored};
-use connect_api::{Config, ConfigDef, Data, Error, Health, Plugins, Result, Schema, Value};
+use connect_api::{Config, ConfigDef, Data, Error, Plugins, Result, Schema, Value};
 use prost_reflect::DynamicMessage;
 use prost_reflect::prost::Message;
 
@@ -81,7 +81,7 @@ fn config_def() -> ConfigDef {
         .refuse_unless("generate.struct.for.nulls", &["false"], "An unset message is read as null.")
 }
 
-fn mapping(config: &Config) -> Box<dyn Mapping> {
+fn mapping(config: &Config, losses: Losses) -> Box<dyn Mapping> {
     let settings = Settings {
         has_full_names: config.boolean("enhanced.protobuf.schema.support"),
         scrubs_names: config.boolean("scrub.invalid.names"),
@@ -92,7 +92,7 @@ fn mapping(config: &Config) -> Box<dyn Mapping> {
         unwraps_root: config.boolean("wrapper.for.raw.primitives"),
         has_proto2_optionals: config.boolean("optional.for.proto2"),
     };
-    Box::new(Protobuf { settings, losses: Losses::default() })
+    Box::new(Protobuf { settings, losses })
 }
 
 impl Mapping for Protobuf {
@@ -126,10 +126,6 @@ impl Mapping for Protobuf {
                     .message(&schema, &message)?;
             Ok(Data::new(schema.clone(), value))
         }))
-    }
-
-    fn set_health(&self, health: Health) {
-        self.losses.set_health(health);
     }
 }
 

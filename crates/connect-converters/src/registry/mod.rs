@@ -1,10 +1,11 @@
 //! What Confluent's three converters share: the registry, the schema id in a record, and the caches. A [`Mapping`] has
 //! the rules of one format. Only the first record of a schema and topic waits for the registry.
 
+mod chosen;
 pub(crate) mod keys;
 
 use std::cell::RefCell;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -18,6 +19,9 @@ use connect_api::{
 };
 
 use crate::cache::Cache;
+use crate::losses::Losses;
+use crate::numbers;
+use chosen::Floats;
 
 type RegistryError = barnabas_serdes::Error;
 
@@ -53,8 +57,6 @@ pub(crate) trait Mapping {
     fn validates(&self) -> bool {
         false
     }
-
-    fn set_health(&self, _health: Health) {}
 }
 
 /// Adds a converter to the catalog.
@@ -62,10 +64,10 @@ pub(crate) fn add(
     plugins: &mut Plugins,
     class: &str,
     keys: fn() -> ConfigDef,
-    mapping: fn(&Config) -> Box<dyn Mapping>,
+    mapping: fn(&Config, Losses) -> Box<dyn Mapping>,
 ) {
     plugins.add_converter(class, BARNABAS_VERSION, keys, move |config, role| {
-        Ok(Box::new(RegistryConverter::new(config, role, mapping(config))?))
+        Ok(Box::new(RegistryConverter::new(config, role, mapping)?))
     });
 }
 
@@ -77,6 +79,7 @@ struct RegistryConverter {
     writers: Cache<Option<Schema>, Rc<Writer>>,
     /// By topic, schema and message.
     decoders: Cache<(String, SchemaId, Vec<u32>), Decoder>,
+    losses: Losses,
 }
 
 struct Writer {
@@ -86,7 +89,25 @@ struct Writer {
     own: Option<(schemas::Schema, Vec<u32>)>,
     mapping: Rc<dyn Mapping>,
     /// The addresses of the schemas that have passed [`Mapping::check_target`]. The registry's cache keeps those schemas.
-    checked: RefCell<HashSet<usize>>,
+    checked: RefCell<HashMap<usize, Floats>>,
+    schema: Option<Schema>,
+    losses: Losses,
+}
+
+impl Writer {
+    fn check_target(&self, own: &schemas::Schema, target: &schemas::Schema) -> Result<Floats> {
+        let address = std::ptr::from_ref(target).addr();
+        if let Some(floats) = self.checked.borrow().get(&address) {
+            return Ok(*floats);
+        }
+        self.mapping.check_target(own, target)?;
+        let text = target.formatted("resolved").ok().flatten().unwrap_or_else(|| target.canonical());
+        // Protobuf's text is no JSON, and its types of time have only one unit.
+        if let (Some(schema), Ok(json)) = (&self.schema, serde_json::from_str(&text)) {
+            chosen::check_time_units(schema, &json, "value")?;
+        }
+        Ok(*self.checked.borrow_mut().entry(address).or_insert(Floats::of(&text)))
+    }
 }
 
 /// A payload in the translated schema.
@@ -96,26 +117,30 @@ impl Encode for Payload<'_> {
     fn encode(&self, target: &schemas::Schema, message: &[u32]) -> Result<Vec<u8>, RegistryError> {
         let Payload(bytes, writer) = self;
         let Some((own, own_message)) = &writer.own else { return Ok(bytes.clone()) };
-        let address = std::ptr::from_ref(target).addr();
-        if !writer.checked.borrow().contains(&address) {
-            writer
-                .mapping
-                .check_target(own, target)
-                .map_err(|error| RegistryError::Value(error.message().to_owned()))?;
-            writer.checked.borrow_mut().insert(address);
-        }
-        let encoded = target.encode(&own.decode_plain(bytes, own_message)?, message)?;
+        let floats = writer
+            .check_target(own, target)
+            .map_err(|error| RegistryError::Value(error.message().to_owned()))?;
+        let value = own.decode_plain(bytes, own_message)?;
+        let encoded = target.encode(&value, message)?;
         // The way through `serde_json` would round a long decimal.
-        Ok(if own.format() == Format::Json && target.format() == Format::Json {
-            bytes.clone()
-        } else {
-            encoded
-        })
+        if own.format() == Format::Json && target.format() == Format::Json {
+            return Ok(bytes.clone());
+        }
+        if floats.may_round(&value)
+            && let Ok(written) = target.decode_plain(&encoded, message)
+        {
+            chosen::count_rounded(&value, &written, &writer.losses);
+        }
+        Ok(encoded)
     }
 }
 
 impl RegistryConverter {
-    fn new(config: &Config, role: Role, mapping: Box<dyn Mapping>) -> Result<RegistryConverter> {
+    fn new(
+        config: &Config,
+        role: Role,
+        mapping: fn(&Config, Losses) -> Box<dyn Mapping>,
+    ) -> Result<RegistryConverter> {
         let part = if role == Role::Key { Part::Key } else { Part::Value };
         let registry = Registry::from_properties(config.originals()).map_err(failure)?;
         registry.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
@@ -126,12 +151,15 @@ impl RegistryConverter {
             "schemas.cache.size"
         });
         let (writers, decoders) = (Cache::new(entries_max), Cache::new(entries_max));
-        Ok(RegistryConverter { mapping: mapping.into(), registry, options, part, writers, decoders })
+        let losses = Losses::default();
+        let mapping = mapping(config, losses.clone()).into();
+        Ok(RegistryConverter { mapping, losses, registry, options, part, writers, decoders })
     }
 
     fn writer(&mut self, schema: &Option<Schema>) -> Result<Rc<Writer>> {
         let make = || {
-            let Translation { text, message, encoder } = self.mapping.translate(schema.as_ref())?;
+            let Translation { text, message, encoder } =
+                translate(&*self.mapping, schema.as_ref(), &self.losses)?;
             let (format, bytes) = (self.mapping.format(), text.len());
             let is_chosen = matches!(self.options.choice, Choice::Latest | Choice::Id(_));
             let own = if is_chosen || self.mapping.validates() {
@@ -154,8 +182,16 @@ impl RegistryConverter {
                     Options { message, ..self.options.clone() },
                 )
             };
-            let mapping = Rc::clone(&self.mapping);
-            Ok((Rc::new(Writer { encoder, serializer, own, mapping, checked: RefCell::default() }), bytes))
+            let writer = Writer {
+                encoder,
+                serializer,
+                own,
+                mapping: Rc::clone(&self.mapping),
+                checked: RefCell::default(),
+                schema: schema.clone(),
+                losses: self.losses.clone(),
+            };
+            Ok((Rc::new(writer), bytes))
         };
         self.writers.get_or_make(schema, make).cloned()
     }
@@ -166,7 +202,10 @@ impl RegistryConverter {
         headers: &'a mut Vec<Header>,
         data: &Data,
     ) -> Result<Converted<'a, Option<Bytes>>> {
-        let value = data.schema.as_ref().map_or(&data.value, |schema| schema.or_default(&data.value));
+        let value = data
+            .schema
+            .as_ref()
+            .map_or(&data.value, |schema| self.losses.or_default(schema, &data.value, None));
         if value.is_null() {
             data.schema.iter().try_for_each(|schema| schema.validate(value))?;
             return Ok(Converted::now(Ok(None)));
@@ -271,8 +310,22 @@ impl Converter for RegistryConverter {
     }
 
     fn set_health(&mut self, health: Health) {
-        self.mapping.set_health(health);
+        self.losses.set_health(health);
     }
+}
+
+/// Declares a long JSON number as a double. The same field is one in records with fewer digits, and a registry refuses
+/// a change of its type.
+fn translate(mapping: &dyn Mapping, schema: Option<&Schema>, losses: &Losses) -> Result<Translation> {
+    let Some(doubles) = schema.and_then(numbers::with_doubles) else { return mapping.translate(schema) };
+    let Translation { text, message, encoder } = mapping.translate(Some(&doubles))?;
+    if mapping.format() == Format::Json {
+        // JSON holds all digits, whatever its schema says.
+        return Ok(Translation { text, ..mapping.translate(schema)? });
+    }
+    let losses = losses.clone();
+    let rounding = move |value: &Value| encoder(&numbers::round(&doubles, value, None, &losses)?);
+    Ok(Translation { text, message, encoder: Box::new(rounding) })
 }
 
 /// A registry that is down, refuses the login or lacks the subject says nothing about the record. Only a schema that is

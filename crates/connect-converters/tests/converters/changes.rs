@@ -172,14 +172,112 @@ fn what_a_format_cannot_hold_is_refused() {
 }
 
 #[test]
-fn a_header_gets_a_type_only_if_that_keeps_its_text() {
+fn a_header_gets_a_type_only_if_that_keeps_its_value() {
     let mut converter = kafka::converter("storage.SimpleHeaderConverter");
     let mut read = |bytes: Bytes| converter.decode_header("t", "h", Some(&bytes)).unwrap().value;
-    for text in ["00420", "12:30", "1.10", "+4930", "12e3", "0.1234567891", "2020-13-45", "null", "[01]"] {
+    for text in
+        ["00420", "12:30", "1,2", "+4930", r#"{"a":1,"a":2}"#, "0.1234567891", "2020-13-45", "null", "[01]"]
+    {
         assert_eq!(read(text.into()), text.into());
+    }
+    for text in [
+        "19.90",
+        "1e3",
+        "2.0",
+        "0.0001",
+        "2024-01-01T00:00:00.000Z",
+        "[1, 2.50]",
+        r#"{"b": ["2024-01-01"], "a": []}"#,
+    ] {
+        assert_ne!(read(text.into()), text.into());
+        assert_eq!(read(text.into()), connect_api::values::parse(text).value);
     }
     assert_eq!(read("420".into()), Value::Int16(420));
     assert_eq!(read("1969-07-20".into()), Value::Date(-165));
     assert_eq!(read(r#"["a b", "c"]"#.into()), Value::Array(vec!["a b".into(), "c".into()]));
     assert_eq!(read(Bytes::from_static(b"\xff")), Bytes::from_static(b"\xff").into());
+}
+
+fn row_of(schema: impl Into<Schema>, value: impl Into<Value>) -> Data {
+    Struct::from_values(SchemaBuilder::structure().field("n", schema).build(), vec![value.into()]).into()
+}
+
+#[test]
+fn a_written_default_is_counted_unless_a_cdc_source_does_that() {
+    let number = SchemaBuilder::new(Type::Int32).optional().default_value(5).build();
+    let captured = SchemaBuilder::structure().name("shop.t.Value").field("n", number.clone()).build();
+    for name in ["Json", "JsonSchema", "Avro", "Protobuf"] {
+        let (mut subject, health) = watched(name, &[]);
+        subject.topic = format!("captured-{name}");
+        subject.encode(&Struct::new(captured.clone()).into()).unwrap();
+        subject.topic = format!("default-{name}");
+        subject.encode(&row_of(number.clone(), 5)).unwrap();
+        subject.encode(&row_of(number.clone(), Value::Null)).unwrap();
+        assert_counted(&health, "for a null, in the field n", 1);
+    }
+}
+
+#[test]
+fn a_long_json_number_keeps_the_registered_schema() {
+    let text = "33.3333333333333333";
+    let list = |items: SchemaBuilder, item: Value| {
+        row_of(SchemaBuilder::array(items.optional().build()).optional(), vec![item])
+    };
+    let short = list(SchemaBuilder::new(Type::Float64), Value::Float64(text.parse().unwrap()));
+    let long = list(connect_converters::numeric_decimal(16), Value::Decimal(text.parse().unwrap()));
+    for name in ["Avro", "Protobuf", "JsonSchema"] {
+        let (mut subject, health) = watched(name, &[]);
+        subject.topic = format!("long-number-{name}");
+        let first = subject.encode(&short).unwrap().unwrap();
+        let second = subject.encode(&long).unwrap().unwrap();
+        if name == "JsonSchema" {
+            assert_eq!(second, [&first[..5], format!(r#"{{"n":[{text}]}}"#).as_bytes()].concat());
+            assert!(health.warnings().is_empty());
+        } else {
+            assert_eq!(second, first);
+            assert_counted(&health, "to a double, in the field n", 1);
+        }
+    }
+}
+
+const LATEST: [(&str, &str); 3] = [
+    ("auto.register.schemas", "false"),
+    ("use.latest.version", "true"),
+    ("latest.compatibility.strict", "false"),
+];
+
+#[test]
+fn a_number_that_a_chosen_schema_rounds_is_counted() {
+    let row = |value: &Value| row_of(value.kind().unwrap(), value.clone());
+    for name in ["Avro", "Protobuf"] {
+        for (registered, values) in [
+            (Value::Float32(1.0), [0.123_456_789, 0.1, f64::from(0.1f32)].map(Value::Float64)),
+            (Value::Float64(1.0), [(1 << 53) + 1, 1 << 60, 7].map(Value::Int64)),
+        ] {
+            let (mut subject, health) = watched(name, &LATEST);
+            subject.topic = format!("narrow-{name}-{}", registered.kind().unwrap());
+            Subject::new(name, &subject.topic, &[]).encode(&row(&registered)).unwrap();
+            for value in &values {
+                subject.encode(&row(value)).unwrap();
+            }
+            assert_counted(&health, "rounded a number", 1);
+        }
+    }
+}
+
+#[test]
+fn a_chosen_schema_with_another_unit_of_time_is_refused() {
+    let micros =
+        row_of(SchemaBuilder::new(Type::Int64).name("io.debezium.time.MicroTimestamp").optional(), 1i64);
+    let avro = r#"{"type":"record","name":"R","fields":[
+        {"name":"n","type":["null",{"type":"long","logicalType":"timestamp-micros"}]}]}"#;
+    foreign("unit-Avro", &Definition::new(Format::Avro, avro), &serde_json::json!({"n": null}));
+    Subject::new("JsonSchema", "unit-JsonSchema", &[]).encode(&micros).unwrap();
+    for name in ["Avro", "JsonSchema"] {
+        let mut subject = Subject::new(name, &format!("unit-{name}"), &LATEST);
+        subject.encode(&micros).unwrap();
+        subject.encode(&row_of(Type::Int64, 1i64)).unwrap();
+        let error = subject.encode(&row_of(SchemaBuilder::timestamp(), Value::Timestamp(1))).unwrap_err();
+        assert!(error.message().contains("another unit"), "{error}");
+    }
 }

@@ -185,19 +185,32 @@ fn a_number_keeps_its_value_in_plain_json_and_its_digits_in_a_json_schema() {
         let number: Decimal = text.parse().unwrap();
         let data = subject.decode(text.clone()).unwrap();
         let written = subject.encode(&data).unwrap().unwrap();
-        assert_eq!(str::from_utf8(&written).unwrap().parse::<Decimal>().unwrap().to_big(), number.to_big());
+        let written: Decimal = str::from_utf8(&written).unwrap().parse().unwrap();
+        let digits = number.to_big().digits() as usize;
+        let is_printed =
+            digits <= 17 && format!("{:.*e}", digits - 1, written.to_f64()).parse() == Ok(number.clone());
+        assert!(is_printed || written.to_big() == number.to_big(), "{text}");
+        let double = random.next_u64() as f64 / 1e17;
+        assert_eq!(subject.decode(format!("{double:.16e}")).unwrap().value, double.into());
         let schema = schemas::Schema::parse(schemas::Format::Json, &format!(r#"{{"const":{text}}}"#), &[]);
         assert_eq!(schema.unwrap().canonical(), format!(r#"{{"const":{number}}}"#));
     });
 }
 
 #[test]
-fn a_header_is_written_as_it_was_read() {
+fn a_header_is_written_with_the_values_that_were_read() {
     let mut converter = kafka::converter("storage.SimpleHeaderConverter");
     let parts = ["0", "1", "42", ".", "-", ":", ",", "e", "[", "]", "\"", "null", "true", "1969-12-31"];
     each_seed(2000, |random| {
         let text = Bytes::from((0..random.below(6)).map(|_| *pick(&parts, random)).collect::<String>());
         let data = converter.decode_header("t", "h", Some(&text)).unwrap();
-        assert_eq!(converter.encode_header("t", "h", &data), Ok(Some(text)));
+        let words = |bytes: &[u8]| {
+            let words =
+                str::from_utf8(bytes).unwrap().split(['[', ']', ',', '"']).filter(|word| !word.is_empty());
+            let value =
+                |word: &str| word.parse().map(|number: Decimal| number.to_big()).map_err(|_| word.to_owned());
+            words.map(value).collect::<Vec<_>>()
+        };
+        assert_eq!(words(&converter.encode_header("t", "h", &data).unwrap().unwrap()), words(&text));
     });
 }
