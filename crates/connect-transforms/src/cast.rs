@@ -6,6 +6,7 @@ use connect_api::{
     BigDecimal, Config, ConfigDef, ConfigError, Data, Error, Health, Key, Result, Schema, SchemaBuilder,
     Type, Value, exact, java,
 };
+use connect_converters::is_double;
 
 use crate::Made;
 use crate::shape::{self, Cache, Defaults, Part};
@@ -127,10 +128,8 @@ fn cast_counted(
 ) -> Result<Value> {
     let result = cast(schema, value.clone(), target)?;
     if !is_exact(&value, &result) {
-        shape::count_loss(
-            health,
-            &format!("Cast has changed {name}, which does not fit {target}. Choose another type."),
-        );
+        let text = format_args!("Cast has changed {name}, which does not fit {target}. Choose another type.");
+        health.count_loss(&["Cast ", name].concat(), 1, text);
     }
     Ok(result)
 }
@@ -151,6 +150,7 @@ fn is_exact(original: &Value, result: &Value) -> bool {
         }
         (Value::String(text), _) if matches!(text.as_str(), "NaN" | "Infinity" | "-Infinity") => true,
         (_, Value::Float32(_)) => exact::is_f32(original.to_string().trim()),
+        (Value::String(text), Value::Float64(_)) => is_double(text.trim()),
         (_, Value::Float64(_)) => exact::is_f64(original.to_string().trim()),
         (Value::Decimal(decimal), _) => result.as_i64().map(BigDecimal::from) == Some(decimal.to_big()),
         // A string that is out of an integer's range is an error.

@@ -5,6 +5,7 @@ use connect_api::{
     BARNABAS_VERSION, Config, ConfigDef, ConfigError, Error, Key, Origin, Outcome, Plugins, Record, Result,
     Schema, Transform, Value,
 };
+use connect_converters::times;
 
 use crate::Made;
 use crate::dates::DateFormat;
@@ -149,26 +150,21 @@ fn make_router(config: &Config) -> Made {
 /// Milliseconds since 1970.
 fn message_time(message: &Value, fields: &[String], format: Option<&DateFormat>) -> Result<i64> {
     for name in fields {
-        let time = match shape::field_of(message, name, "appending message's timestamp field to topic")? {
-            None | Some(Value::Null) => continue,
-            Some(time @ (Value::Date(_) | Value::Timestamp(_))) => time.as_millis(),
-            Some(other) => match format {
-                Some(format) => format.parse(&other.to_string()),
-                None => parse_iso(&other.to_string()),
-            },
+        let value = shape::field_of(message, name, "appending message's timestamp field to topic")?;
+        let time = match (value, format) {
+            (None | Some(Value::Null), _) => continue,
+            (Some(Value::String(text)), Some(format)) => format.parse(text),
+            (Some(value), _) => {
+                times::epoch_millis(shape::field_schema(message, name), value).or_else(|| {
+                    let text = value.to_string();
+                    format.map_or_else(|| times::iso_millis(&text), |format| format.parse(&text))
+                })
+            }
         };
         return time
             .ok_or_else(|| Error::data(format_args!("The field {name} does not match {MESSAGE_FORMAT}")));
     }
     Err(Error::data(format_args!("The value has no time in any field of {MESSAGE_KEYS}")))
-}
-
-/// A time without an offset is in UTC.
-fn parse_iso(text: &str) -> Option<i64> {
-    let in_utc = || jiff::tz::Offset::UTC.to_timestamp(text.parse().ok()?).ok();
-    let time = text.parse::<jiff::Timestamp>().ok().or_else(in_utc)?;
-    // Rounding toward zero would move the last moment of 1969 into 1970.
-    time.as_nanosecond().div_euclid(1_000_000).try_into().ok()
 }
 
 fn tombstone_keys() -> ConfigDef {

@@ -4,6 +4,7 @@
 use connect_api::{
     BARNABAS_VERSION, Config, ConfigDef, Error, Key, Logical, Plugins, Result, Schema, SchemaBuilder, Value,
 };
+use connect_converters::times;
 
 use crate::Made;
 use crate::shape::{self, Cache, Part};
@@ -75,7 +76,7 @@ fn with_timestamps(original: &Schema, names: &[String]) -> Result<(Schema, Vec<O
 }
 
 fn extract_keys() -> ConfigDef {
-    let doc = "The field. It must hold a `Timestamp`, or milliseconds since 1970 as an int64.";
+    let doc = "The field. It must hold a date, a timestamp, or milliseconds since 1970 as an int64.";
     ConfigDef::new().key(Key::string("field.name").non_empty().high().doc(doc))
 }
 
@@ -85,8 +86,11 @@ fn make_extract(config: &Config) -> Made {
         if record.value.value.is_null() {
             return Ok(());
         }
-        match shape::field_of(&record.value.value, &name, "extracting the timestamp")? {
-            Some(Value::Timestamp(time) | Value::Int64(time)) => record.timestamp = Some(*time),
+        let schema = shape::field_schema(&record.value.value, &name);
+        let value =
+            shape::field_of(&record.value.value, &name, "extracting the timestamp")?.unwrap_or(&Value::Null);
+        match (times::epoch_millis(schema, value), value) {
+            (Some(time), _) | (None, &Value::Int64(time)) => record.timestamp = Some(time),
             _ => {
                 return Err(Error::data(format_args!(
                     "The field {name} holds neither a Timestamp nor an int64"

@@ -86,13 +86,12 @@ impl Defaults {
             return value;
         }
         if field.schema.is_optional() && field.schema.default_value().is_some() {
-            count_loss(
-                health,
-                &format!(
-                    "A transform has replaced a null in the field {} with its default. Set its key {USES_DEFAULTS}=false.",
-                    field.name
-                ),
+            let name = field.name.as_str();
+            // Every record may come here, so only the first formats a text.
+            let text = format_args!(
+                "A transform has replaced a null in the field {name} with its default. Set its key {USES_DEFAULTS}=false."
             );
+            health.count_loss(&["transform null ", name].concat(), 1, text);
         }
         or_default(&field.schema, value)
     }
@@ -181,6 +180,11 @@ pub fn field_of<'a>(value: &'a Value, name: &str, purpose: &str) -> Result<Optio
             other.java_class()
         ))),
     }
+}
+
+/// The schema of a field, if the value is a struct that has it.
+pub fn field_schema<'a>(value: &'a Value, name: &str) -> Option<&'a Schema> {
+    Some(&value.as_struct()?.schema().field(name)?.schema)
 }
 
 pub fn require_fields(schema: &Schema) -> Result<()> {

@@ -5,6 +5,7 @@ use connect_api::java::DAY_MS;
 use connect_api::{
     Config, ConfigDef, Data, Error, Health, Key, Logical, Result, Schema, SchemaBuilder, Struct, Type, Value,
 };
+use connect_converters::times::{self, MILLI_NANOS};
 
 use crate::Made;
 use crate::dates::DateFormat;
@@ -33,6 +34,8 @@ struct Conversion {
     format: DateFormat,
     /// So many units of Unix time are so many milliseconds.
     units_per_ms: (i64, i64),
+    /// Whether `unix.precision` is set.
+    has_precision: bool,
     field: String,
     defaults: Defaults,
 }
@@ -92,6 +95,7 @@ impl Conversion {
                 "nanoseconds" => (1_000_000, 1),
                 _ => (1, 1),
             },
+            has_precision: config.is_set("unix.precision"),
             field: config.string("field").to_owned(),
             defaults: Defaults::new(config),
         })
@@ -124,9 +128,10 @@ impl Conversion {
     }
 
     fn convert(&self, schema: Option<&Schema>, value: Value, health: &Health) -> Result<Value> {
+        let own_unit = schema.and_then(Schema::name).and_then(times::unit_nanos);
         let is_time = |schema: &&Schema| match schema.logical() {
             Some(logical) => logical != Logical::Decimal,
-            None => matches!(schema.kind(), Type::String | Type::Int64),
+            None => own_unit.is_some() || matches!(schema.kind(), Type::String | Type::Int64),
         };
         if let Some(schema) = schema.filter(|schema| !is_time(schema)) {
             return Err(Error::data(format_args!(
@@ -136,23 +141,62 @@ impl Conversion {
         if value.is_null() {
             return Ok(value);
         }
-        let own_unit = match schema.and_then(Schema::name) {
-            Some("io.debezium.time.Timestamp") => (1, 1),
-            Some("io.debezium.time.MicroTimestamp" | "io.debezium.time.MicroTime") => (1000, 1),
-            Some("io.debezium.time.NanoTimestamp" | "io.debezium.time.NanoTime") => (1_000_000, 1),
-            _ => self.units_per_ms,
+        let time_ms = match self.logical_nanos(schema, &value) {
+            Some(nanos) => {
+                if nanos % i128::from(MILLI_NANOS) != 0 {
+                    self.count_cut_digits(health);
+                }
+                times::to_millis(nanos).ok_or_else(overflow)?
+            }
+            None => {
+                let (units, ms) = self.units_per_ms;
+                if own_unit.is_some_and(|unit| unit != ms * MILLI_NANOS / units) {
+                    self.count_loss(
+                        "read",
+                        "in another unit than its schema names. Correct unix.precision.",
+                        health,
+                    );
+                }
+                self.read(&value, health)?
+            }
         };
-        if own_unit != self.units_per_ms {
-            self.count_loss("in another unit than its schema names. Correct unix.precision.", health);
+        if self.targets[0].kind() == Type::String && self.format.distorts_fraction(time_ms) {
+            let how =
+                "with a misleading fraction, because S counts milliseconds. Use SSS in format, or SSS000.";
+            self.count_loss("written", how, health);
         }
-        let converted = self.write(self.read(&value, health)?)?;
+        let converted = self.write(time_ms)?;
         // Only a schema tells Java's dates apart.
         Ok(converted.as_millis().filter(|_| schema.is_none()).map_or(converted, Value::Timestamp))
     }
 
-    fn count_loss(&self, how: &str, health: &Health) {
+    /// The time by its logical type, unless the config says how to read it.
+    fn logical_nanos(&self, schema: Option<&Schema>, value: &Value) -> Option<i128> {
+        match value {
+            // One Unix time becomes another in the same unit, so its number stays.
+            Value::Int64(_) if self.has_precision || self.targets[0] == Schema::of(Type::Int64) => None,
+            Value::String(_) if !self.pattern.is_empty() => None,
+            _ => times::nanos(schema, value),
+        }
+    }
+
+    fn count_cut_digits(&self, health: &Health) {
+        if self.keeps_fractions() {
+            self.count_loss(
+                "read",
+                "only to the millisecond. Leave it unconverted to keep all digits.",
+                health,
+            );
+        }
+    }
+
+    fn count_loss(&self, verb: &str, how: &str, health: &Health) {
         let name = if self.field.is_empty() { "a time" } else { &self.field };
-        shape::count_loss(health, &format!("TimestampConverter has read {name} {how}"));
+        health.count_loss(
+            &[name, how].concat(),
+            1,
+            format_args!("TimestampConverter has {verb} {name} {how}"),
+        );
     }
 
     /// Whether the results have a fraction of a second. Otherwise it is the transform's purpose to drop it.
@@ -169,11 +213,8 @@ impl Conversion {
         let ((units, ms), class) = (self.units_per_ms, value.java_class());
         match value {
             Value::Int64(time) => {
-                if time % units != 0 && self.keeps_fractions() {
-                    self.count_loss(
-                        "only to the millisecond. Leave it an integer to keep all digits.",
-                        health,
-                    );
+                if time % units != 0 {
+                    self.count_cut_digits(health);
                 }
                 Ok(time.checked_mul(ms).ok_or_else(overflow)? / units)
             }
@@ -188,16 +229,15 @@ impl Conversion {
                     ))
                 })?;
                 if !is_exact {
-                    self.count_loss("inexactly: a part is out of range, digits follow the pattern, or the fraction does not have \
-                         three digits. Check format.", health);
+                    let how = "inexactly: a part is out of range, digits follow the pattern, or the fraction does not \
+                               have three digits. Check format.";
+                    self.count_loss("read", how, health);
                 }
                 Ok(time_ms)
             }
-            other => other.as_millis().ok_or_else(|| {
-                Error::data(format_args!(
-                    "TimestampConverter does not support class {class} objects as timestamps"
-                ))
-            }),
+            _ => Err(Error::data(format_args!(
+                "TimestampConverter does not support class {class} objects as timestamps"
+            ))),
         }
     }
 

@@ -4,6 +4,18 @@ use super::calendar::{date_at, week_since, week_year, weekday, year_start};
 use super::{DAY_MS, DateFormat, MONTHS, Piece, UTC_IN_WORDS, WEEKDAYS, is_numeric};
 
 impl DateFormat {
+    /// Whether the text has a fraction of a second that only Java reads correctly, such as `.000123` for 123 ms.
+    pub fn distorts_fraction(&self, time_ms: i64) -> bool {
+        let millis = time_ms.rem_euclid(1000);
+        millis != 0
+            && self.pieces.windows(3).any(|pieces| match *pieces {
+                [Piece::Field('s', _), Piece::Literal('.' | ','), Piece::Field('S', count)] => {
+                    count > 3 || (count < 3 && millis < 100)
+                }
+                _ => false,
+            })
+    }
+
     /// The text for milliseconds since 1970.
     pub fn format(&self, time_ms: i64) -> String {
         let day = time_ms.div_euclid(DAY_MS);

@@ -1,7 +1,7 @@
 //! Expands the JSON text of an outbox event into a struct, with a schema that is inferred from that text.
 
-use connect_api::{Data, Decimal, Health, Schema, SchemaBuilder, Struct, Type, Value, exact};
-use connect_converters::{JsonNode as Json, JsonParser, numeric_decimal};
+use connect_api::{Data, Decimal, Health, Schema, SchemaBuilder, Struct, Type, Value};
+use connect_converters::{JsonNode as Json, JsonParser, is_double, numeric_decimal};
 
 use crate::shape;
 
@@ -163,7 +163,7 @@ fn number_schema(nodes: &[&Json]) -> Option<Schema> {
         texts.clone().all(|text| match kind {
             Type::Int32 => text.parse::<i32>().is_ok(),
             Type::Int64 => text.parse::<i64>().is_ok(),
-            _ => exact::is_f64(text),
+            _ => is_double(text),
         })
     };
     if let Some(kind) = [Type::Int32, Type::Int64, Type::Float64].into_iter().find(fits) {

@@ -4,6 +4,7 @@ use connect_api::{
     Config, ConfigDef, ConfigError, Data, Error, Health, Key, Origin, Outcome, Record, Regex, Result, Schema,
     SchemaBuilder, Struct, Transform, Type,
 };
+use connect_converters::times;
 use tracing::{error, warn};
 
 use super::{field, is_event, json, take_row, typed};
@@ -202,13 +203,15 @@ impl EventRouter {
         };
         let (schema, _) = field(row, column)
             .map_err(|_| Error::data(format_args!("Unable to find timestamp field {column} in event")))?;
-        let Some(time) = typed(row, column, Type::Int64)?.as_i64() else { return of_event() };
-        match schema.name().unwrap_or("INT64 (without logical schema name)") {
-            "io.debezium.time.Timestamp" => Ok(Some(time)),
-            "io.debezium.time.MicroTimestamp" => Ok(Some(time / 1000)),
-            "io.debezium.time.NanoTimestamp" => Ok(Some(time / 1_000_000)),
-            other => Err(Error::data(format_args!("Unsupported field type {other} for event timestamp"))),
+        let value = row.get_without_default(column)?;
+        if value.is_null() {
+            return of_event();
         }
+        times::epoch_millis(Some(schema), value).map(Some).ok_or_else(|| {
+            let unnamed = format!("{} (without logical schema name)", schema.kind());
+            let name = schema.name().unwrap_or(&unnamed);
+            Error::data(format_args!("Unsupported field type {name} for event timestamp"))
+        })
     }
 
     /// The placements of one kind that count for this row.

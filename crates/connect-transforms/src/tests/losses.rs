@@ -48,6 +48,7 @@ fn a_cast_that_changes_a_value_is_counted() {
         ("float32", "0.1", "0.123456789"),
         ("float64", "9007199254740992", "9007199254740993"),
         ("float64", r#""19.990""#, "0.12345678901234567890123"),
+        ("float64", r#""0.10000000000000001""#, r#""0.10000000000000000555""#),
         ("boolean", "1", "2"),
         ("boolean", r#""FALSE""#, r#""1""#),
     ] {
@@ -111,7 +112,12 @@ fn a_time_that_is_not_read_exactly_is_counted() {
     }
     let schema = SchemaBuilder::new(Type::Int64).name("io.debezium.time.MicroTimestamp").build();
     let time = Record::new("t".into(), Data::new(schema, 1i64));
-    check("TimestampConverter$Value target.type=Date", &time, "0", "another unit");
+    check(
+        "TimestampConverter$Value target.type=Date unix.precision=milliseconds",
+        &time,
+        "0",
+        "another unit",
+    );
     check(&format!("TimestampConverter$Value target.type=Date {micros}"), &time, "0", "");
 }
 
@@ -146,6 +152,8 @@ fn an_outbox_payload_is_expanded_exactly_or_counted() {
     let long = r#"{"a":12345678901234567890123,"b":0.12345678901234567890123,"c":1}"#;
     for (payload, expected, warning) in [
         (long, long, ""),
+        ("[0.10000000000000001]", "[0.1]", ""),
+        ("[33.3333333333333333]", "[33.3333333333333333]", ""),
         (r#"[{"a":[1]},{"a":[0.5]}]"#, r#"[{"a":[1.0]},{"a":[0.5]}]"#, ""),
         ("[1,5000000000]", "[1,5000000000]", ""),
         ("[0.5,9007199254740993]", "[0.5,9007199254740993.0]", ""),
@@ -162,8 +170,64 @@ fn an_outbox_payload_is_expanded_exactly_or_counted() {
 #[test]
 fn a_literal_header_keeps_its_zeros() {
     let mut record = record("1");
-    let _ = transform("InsertHeader", &[("header", "v"), ("value.literal", "1.10")])
+    let _ = transform("InsertHeader", &[("header", "v"), ("value.literal", "007")])
         .apply(&mut record, None)
         .unwrap();
-    assert_eq!(record.header("v"), Some(&"1.10".into()));
+    assert_eq!(record.header("v"), Some(&"007".into()));
+}
+
+#[test]
+fn a_fraction_that_only_java_reads_is_counted() {
+    for (fraction, time, expected, warning) in [
+        ("SSSSSS", "1123", "01.000123", "misleading"),
+        ("SSSSSS", "1000", "01.000000", ""),
+        ("S", "1005", "01.5", "misleading"),
+        ("S", "1123", "01.123", ""),
+        ("SSS000", "1005", "01.005000", ""),
+    ] {
+        let setup = format!("TimestampConverter$Value target.type=string format=ss.{fraction}");
+        check(&setup, &record(time), expected, warning);
+    }
+    let format = crate::dates::DateFormat::new("ss.SSSSSS").unwrap();
+    for time in 0..2000 {
+        assert_eq!(format.parse(&format.format(time)), Some(time));
+    }
+}
+
+#[test]
+fn every_transform_reads_debeziums_times() {
+    for (name, value, unix) in [
+        ("Date", Value::Int32(2), 172_800_000),
+        ("MicroTimestamp", Value::Int64(172_800_000_000), 172_800_000_000),
+        ("ZonedTimestamp", "1970-01-03T01:00:00+01:00".into(), 172_800_000),
+    ] {
+        let time = SchemaBuilder::new(value.kind().unwrap()).name(format!("io.debezium.time.{name}"));
+        let schema = SchemaBuilder::structure().field("at", time).field("id", Type::String).build();
+        let row = Struct::from_values(schema.clone(), vec![value, "a".into()]);
+        let apply = |class: &str, keys: &[(&str, &str)], value: &Struct| {
+            let mut record = Record::new("t".into(), value.clone());
+            let _ = transform(class, keys).apply(&mut record, None).unwrap();
+            record
+        };
+        let record = Record::new("t".into(), row.clone());
+        check("TimestampConverter$Value field=at target.type=Timestamp", &record, ":172800000,", "");
+        let class = format!("{}.TimestampConverter$Value", crate::PACKAGE);
+        let converted = apply(&class, &[("field", "at"), ("target.type", "unix")], &row);
+        assert_eq!(converted.value.value.as_struct().unwrap().values()[0], Value::Int64(unix));
+        let routed = apply("MessageTimestampRouter", &[("message.timestamp.keys", "at")], &row);
+        assert_eq!(&*routed.topic, "t-1970.01.03");
+        let class = "com.github.jcustenborder.kafka.connect.transform.common.ExtractTimestamp$Value";
+        assert_eq!(apply(class, &[("field.name", "at")], &row).timestamp, Some(172_800_000));
+
+        let envelope =
+            SchemaBuilder::structure().name("t.Envelope").field("op", Type::String).field("after", schema);
+        let event = Struct::from_values(envelope.build(), vec!["c".into(), row.into()]);
+        let keys = [
+            ("table.field.event.timestamp", "at"),
+            ("table.field.event.key", "id"),
+            ("table.field.event.payload", "id"),
+            ("route.by.field", "id"),
+        ];
+        assert_eq!(apply("EventRouter", &keys, &event).timestamp, Some(172_800_000));
+    }
 }
