@@ -9,7 +9,7 @@ use connect_api::{Error, ErrorKind, Names, Result, SinkContext, SinkRecord, Topi
 use crate::batch::{Batch, Entry};
 use crate::evolution::Evolution;
 use crate::ledger::{Ledger, Target};
-use crate::losses;
+use crate::losses::{self, Drops};
 use crate::marker::Progress;
 use crate::plan::{Nulls, Plan};
 
@@ -43,8 +43,7 @@ pub struct Partition {
     /// are those in the store.
     skipping: Option<(i64, i64)>,
     evolution: Evolution,
-    /// Whether the last value was a change event.
-    has_change_events: bool,
+    drops: Drops,
     place: String,
 }
 
@@ -65,7 +64,7 @@ impl Partition {
             is_halted: false,
             skipping: None,
             evolution: Evolution::default(),
-            has_change_events: false,
+            drops: Drops::default(),
             place: String::new(),
         }
     }
@@ -130,6 +129,9 @@ impl Partition {
         }
         let offset = record.origin.offset;
         self.awaited = None;
+        if shared.skips_bad_records || matches!(shared.plan.nulls, Nulls::Ignore | Nulls::Report) {
+            self.drops.observe(&record.record.value.value, shared.context.health());
+        }
         if self.progress.is_of_new_topic(record) {
             self.begin_new_topic(shared, record)?;
             if self.is_halted {
@@ -188,11 +190,7 @@ impl Partition {
             if shared.context.report(record, error).is_err() {
                 let text = "errors.tolerance=all has dropped records that the sink cannot write. To keep them, set \
                             errors.deadletterqueue.topic.name.";
-                shared.context.health().count_loss(
-                    "refused",
-                    u64::from(!self.is_redundant_tombstone(record)),
-                    text,
-                );
+                self.drops.count(record, text, shared.context.health());
             }
             self.progress.pass(record, now_ms);
             self.progress.refuse_last();
@@ -203,17 +201,10 @@ impl Partition {
         shared.context.report(record, error)
     }
 
-    fn is_redundant_tombstone(&self, record: &SinkRecord) -> bool {
-        self.has_change_events && record.record.value.value.is_null()
-    }
-
     fn write(&mut self, shared: &Shared, record: &SinkRecord, now_ms: i64) -> Result<()> {
         let plan = &shared.plan;
         let is_null = record.record.value.value.is_null();
         let health = shared.context.health();
-        if !is_null && matches!(plan.nulls, Nulls::Ignore | Nulls::Report) {
-            self.has_change_events = losses::is_change_event(&record.record.value.value);
-        }
         let (names, outputs) = match &plan.nulls {
             Nulls::Fail if is_null => {
                 return Err(Error::data(
@@ -227,7 +218,7 @@ impl Partition {
             Nulls::Ignore | Nulls::Report if is_null => {
                 let text =
                     "The sink has ignored tombstones. To keep them, set behavior.on.null.values=write.";
-                health.count_loss("tombstones", u64::from(!self.is_redundant_tombstone(record)), text);
+                self.drops.count(record, text, health);
                 return Ok(());
             }
             Nulls::Apart(names) if is_null => (names, &plan.outputs[1..]),
@@ -237,10 +228,10 @@ impl Partition {
         let time_ms = match &self.batch {
             _ if !needs_time => now_ms,
             batch if is_null && plan.clock.reads_value() => batch.as_ref().map_or(now_ms, Batch::first_ms),
-            _ => plan.clock.time_of(&record.record, now_ms)?,
+            _ => plan.clock.time_of(&record.record, now_ms, health)?,
         };
         let mut place = std::mem::take(&mut self.place);
-        names.place(record, time_ms, &mut place)?;
+        names.place(record, time_ms, &mut place, health)?;
         let value = self.evolution.fit(plan.compatibility, &record.record.value, health)?;
         let rows = outputs
             .iter()

@@ -1,8 +1,7 @@
 //! Where the time of a record comes from, and time zones by name.
 
-use connect_api::{Error, Record, Result, Value};
-use jiff::Timestamp;
-use jiff::civil::DateTime;
+use connect_api::{Error, Health, Record, Result, Schema, Value};
+use connect_converters::times;
 use jiff::tz::{Offset, TimeZone};
 
 pub enum Clock {
@@ -16,11 +15,11 @@ impl Clock {
         matches!(self, Clock::Field(_))
     }
 
-    pub fn time_of(&self, record: &Record, now_ms: i64) -> Result<i64> {
+    pub fn time_of(&self, record: &Record, now_ms: i64, health: &Health) -> Result<i64> {
         match self {
             Clock::Wall => Ok(now_ms),
             Clock::Record => record.timestamp.ok_or_else(|| Error::data("The record has no timestamp.")),
-            Clock::Field(name) => millis(super::field(&record.value.value, name)?).ok_or_else(|| {
+            Clock::Field(name) => millis(super::field(&record.value.value, name, health)?).ok_or_else(|| {
                 Error::data(format_args!(
                     "The field {name} must be a timestamp, milliseconds, or a time in ISO 8601."
                 ))
@@ -29,11 +28,11 @@ impl Clock {
     }
 }
 
-/// Text without an offset is in UTC.
-fn millis(value: &Value) -> Option<i64> {
-    let Some(text) = value.as_str() else { return value.as_millis().or(value.as_i64()) };
-    let in_utc = || TimeZone::UTC.to_timestamp(text.parse::<DateTime>().ok()?).ok();
-    text.parse::<Timestamp>().ok().or_else(in_utc).map(Timestamp::as_millisecond)
+fn millis((schema, value): (Option<&Schema>, &Value)) -> Option<i64> {
+    times::epoch_millis(schema, value).or_else(|| match value.as_str() {
+        Some(text) => times::iso_millis(text),
+        None => value.as_millis().or(value.as_i64()),
+    })
 }
 
 /// A name such as `Europe/Berlin`, or an offset such as `+02:00`.

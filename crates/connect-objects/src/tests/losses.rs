@@ -7,6 +7,7 @@ use connect_api::{
 
 use super::record;
 use crate::evolution::{Compatibility, Evolution};
+use crate::names::Clock;
 use crate::{AivenS3Sink, FolderSink};
 
 /// A change event whose row has one column.
@@ -54,6 +55,9 @@ fn configured_losses_are_counted() {
     let row = |version, name| event(version, name, Schema::optional(Type::Int32), 1);
     assert!(said("schema.compatibility=FORWARD", [row(1, "a"), row(2, "b")]).contains("the field b"));
     assert!(said("schema.compatibility=BACKWARD", [row(2, "b"), row(1, "a")]).contains("the field a"));
+    let null = event(1, "a", SchemaBuilder::new(Type::Int32).optional().default_value(5), Value::Null);
+    let by_field = "partitioner.class=FieldPartitioner partition.field.name=after.a";
+    assert!(said(by_field, [row(1, "a"), null]).ends_with("another field. Count so far: 1."));
     let ignore = "behavior.on.null.values=ignore";
     assert!(said(ignore, ["a".into(), Data::NULL]).contains("ignored tombstones"));
     assert_eq!(said(ignore, [Data::schemaless(Map::from_iter([("op", "d")])), Data::NULL]), "");
@@ -82,4 +86,45 @@ fn records_that_replace_each_other_are_reported() {
             .unwrap()
             .contains("last header")
     );
+}
+
+#[test]
+fn a_tombstone_after_a_restart_is_judged_by_the_next_record() {
+    let change = Data::schemaless(Map::from_iter([("op", "c")]));
+    for (next, count) in [(change, None), ("a".into(), Some("1.")), (Data::NULL, Some("2."))] {
+        let folder = tempfile::tempdir().unwrap();
+        let url = format!("file://{}", folder.path().display());
+        let keys = [
+            ("store.url", url.as_str()),
+            ("flush.size", "1"),
+            ("format.class", "JsonFormat"),
+            ("behavior.on.null.values", "ignore"),
+        ];
+        run(async {
+            let mut sink = SinkTest::start::<FolderSink>(&keys).await.unwrap();
+            sink.put(vec![record(Data::schemaless(Map::from_iter([("op", "d")])), 0)]).await.unwrap();
+            sink.restart().await.unwrap();
+            sink.put(vec![record(Data::NULL, 0)]).await.unwrap();
+            assert!(sink.warnings().is_empty());
+            sink.put(vec![record(next, 0)]).await.unwrap();
+            assert_eq!(sink.warnings().concat().split_whitespace().last(), count);
+        });
+    }
+}
+
+#[test]
+fn a_time_field_is_read_in_the_unit_of_its_schema() {
+    for (name, value) in [
+        ("Date", Value::Int32(2)),
+        ("Timestamp", Value::Int64(172_800_000)),
+        ("MicroTimestamp", Value::Int64(172_800_000_999)),
+        ("NanoTimestamp", Value::Int64(172_800_000_000_000)),
+        ("IsoDate", "1970-01-03Z".into()),
+        ("ZonedTimestamp", "1970-01-03T01:00:00+01:00".into()),
+    ] {
+        let schema = SchemaBuilder::new(value.kind().unwrap()).name(format!("io.debezium.time.{name}"));
+        let record = record(event(1, "at", schema, value), 0);
+        let time = Clock::Field("after.at".into()).time_of(&record, 0, &Health::default());
+        assert_eq!(time, Ok(172_800_000), "{name}");
+    }
 }
