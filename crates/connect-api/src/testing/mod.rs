@@ -3,6 +3,7 @@
 //! Put the test into [`run`]. A [`SourceTest`] collects what the tasks poll; a [`SinkTest`] feeds a task from
 //! partitions in memory. Both can crash their tasks and start them again from the committed offsets.
 
+pub mod rules;
 mod sink;
 mod source;
 
@@ -47,6 +48,7 @@ struct Signals {
 struct Running {
     connector: Box<dyn AnyConnector>,
     config: Config,
+    tasks_max: usize,
     signals: Arc<Mutex<Signals>>,
 }
 
@@ -80,12 +82,13 @@ impl Running {
         };
         let mut connector = plugin.new_connector()?;
         connector.start(&config, context).await?;
-        Ok(Running { connector, config, signals })
+        let tasks_max =
+            config.originals().get("tasks.max").map_or(Ok(1), |text| text.parse()).map_err(Error::config)?;
+        Ok(Running { connector, config, tasks_max, signals })
     }
 
     async fn task_configs(&mut self) -> Result<Vec<Properties>> {
-        let tasks_max = self.config.originals().get("tasks.max").map_or(Ok(1), |text| text.parse());
-        self.connector.task_configs(&self.config, tasks_max.map_err(Error::config)?).await
+        self.connector.task_configs(&self.config, self.tasks_max).await
     }
 
     /// Whether the connector has asked for new task configs since the last call, or the error that it has raised.

@@ -16,7 +16,7 @@ use crate::{
 };
 
 /// How long [`SourceTest::take`] waits for its records.
-const TAKE_TIMEOUT: Duration = Duration::from_secs(60);
+pub(super) const TAKE_TIMEOUT: Duration = Duration::from_secs(60);
 
 type Offsets = BTreeMap<SourcePartition, SourceOffset>;
 
@@ -140,6 +140,11 @@ impl SourceTest {
         self.committed.0.borrow_mut().insert(partition, offset);
     }
 
+    /// Sets the number of tasks that the connector may have from the next restart or crash on.
+    pub fn set_tasks_max(&mut self, tasks_max: usize) {
+        self.running.tasks_max = tasks_max;
+    }
+
     /// Commits, stops the tasks, and starts new ones.
     pub async fn restart(&mut self) -> Result<()> {
         self.stop_tasks().await?;
@@ -178,7 +183,7 @@ impl SourceTest {
         Ok(())
     }
 
-    async fn stop_tasks(&mut self) -> Result<()> {
+    pub(super) async fn stop_tasks(&mut self) -> Result<()> {
         self.commit().await?;
         for Task { mut task, .. } in self.tasks.drain(..) {
             task.stop().await;

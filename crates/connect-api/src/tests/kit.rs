@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use crate::testing::{SinkTest, run};
+use crate::testing::{SinkTest, rules, run};
 use crate::{
     Config, ConfigDef, Error, Record, Result, SinkConnector, SinkContext, SinkRecord, SinkTask,
     TopicPartition,
@@ -52,7 +52,12 @@ impl SinkTask for Storing {
             return Err(Error::retriable("down"));
         }
         for record in records {
-            match record.record.value.value.as_str() {
+            let value = &record.record.value.value;
+            if value.as_struct().is_some() {
+                self.buffer.push(value.to_string());
+                continue;
+            }
+            match value.as_str() {
                 Some(text) => self.buffer.push(text.to_owned()),
                 None => {
                     self.context.health().warn("text", "a record had no text");
@@ -95,4 +100,21 @@ fn a_sink_gets_again_what_was_not_committed() -> Result<()> {
         assert_eq!(STORE.take().0, ["a", "b", "c"]);
         Ok(())
     })
+}
+
+impl rules::Target for Store {
+    async fn start(&self) -> Result<SinkTest> {
+        SinkTest::start::<Store>(&[]).await
+    }
+
+    async fn content(&self) -> String {
+        STORE.take().0.concat()
+    }
+}
+
+/// The text of a struct has no milliseconds.
+#[test]
+#[should_panic = "Timestamp(1001) is silently stored like Timestamp(1002)"]
+fn the_rules_find_a_silent_loss() {
+    run(rules::check_sink::<Store>()).unwrap();
 }

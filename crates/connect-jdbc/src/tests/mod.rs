@@ -1,5 +1,6 @@
 //! The connectors on SQLite files, and the rules that need no database.
 
+mod kit;
 mod rules;
 mod sink;
 mod source;

@@ -2,6 +2,7 @@
 
 mod datagen;
 mod file;
+mod rules;
 mod syslog;
 mod tail;
 
