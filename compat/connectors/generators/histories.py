@@ -45,7 +45,7 @@ class ChangingTable(Table):
         self.dice, self.database, self.rows = dice, database, 0
         self.name = f"t{dice.choice(NAMES)}"
         self.quoted = quote(database, self.name)
-        self.wider: dict[str, list[Type]] = {"id": [Type("bigint", "integer", [str(it << 32) for it in range(40)])]}
+        self.wider: dict[str, list[Type]] = {}
         self.id = Column("id", Type("int", "integer"), [str(it) for it in range(60)], "not null")
         self.price = Column("price", Type("decimal(9, 3)", "decimal"), ["1.255", "19.99"], "null")
         self.fixed = [self.id, Column("tenant", Type("int", "integer"), ["1", "2", "3"], "not null"), self.price]
@@ -101,6 +101,11 @@ class ChangingTable(Table):
                 column.values = list(column.type.values)
                 del wider[: step + 1]
                 self._modify(column, f"type {column.type.sql}")
+
+    def widen_key(self) -> None:
+        self.id.type = Type("bigint", "integer")
+        self.id.values = [str(it << 32) for it in range(60)]
+        self._modify(self.id, "type bigint")
 
     def add_column(self) -> None:
         column = self._new_column(self.dice.choice(widenings(self.dice, self.database)), "null")

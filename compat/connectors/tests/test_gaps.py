@@ -6,6 +6,7 @@ import pytest
 
 from harness.process import until
 from harness.worker import STRING, Worker
+from systems.sql import with_schema
 
 
 class Sink:
@@ -102,3 +103,13 @@ def test_compaction_removes_a_tombstone_that_the_sink_has_not_read(kafka, worker
     until("the compaction", is_removed)
     worker.resume(name)
     worker.warning(name, "missed tombstones")
+
+
+@pytest.mark.parametrize("partitions", [1, 2])
+def test_a_new_key_schema_moves_keys_only_among_several_partitions(partitions, kafka, worker, name, folder):
+    file = folder / "out"
+    kafka.create(name, partitions)
+    kafka.produce(name, [(with_schema({"id": kind}, {"id": 1}), kind) for kind in ["int32", "int64"]])
+    worker.put(name, {"connector.class": "FileStreamSink", "file": file, "topics": name, "value.converter": STRING})
+    until("both records", lambda: file.exists() and len(file.read_text().split()) == 2)
+    assert ("key schema" in " ".join(worker.complaints(name))) == (partitions > 1)

@@ -19,7 +19,7 @@ from systems.mysql import MariaDb
 from systems.postgres import Postgres
 from systems.sql import Database
 
-FIRST, _, LAST = os.environ.get("SEEDS", "1-10").partition("-")
+FIRST, _, LAST = os.environ.get("SEEDS", "1-11").partition("-")
 IN_CI = [("postgres", "mariadb", 1), ("mariadb", "postgres", 2)]
 CASES = [
     pytest.param(*case, marks=[] if case in IN_CI else [pytest.mark.full])
@@ -104,6 +104,10 @@ class Pipeline:
         self.worker.stop_connector(self.source)
         self.kafka.add_partitions(self.topic, self.partitions + 2)
 
+    def widen_key(self):
+        self.fall_behind()
+        self.table.widen_key()
+
     def complaints(self):
         return self.worker.complaints(self.source, self.sink)
 
@@ -151,6 +155,7 @@ def test_the_copy_is_equal_or_a_status_says_why(request, source, sink, seed, fol
         ordinary = [table.widen] * 4 + [table.add_column, table.drop_column, table.allow_null]
         ordinary += [pipeline.change_tasks, pipeline.restart_worker, pipeline.stop_one, pipeline.assert_equal]
         ordinary += [table.truncate] if pipeline.can_truncate else []
+        ordinary += [table.widen_key] if pipeline.partitions == 1 else []
         for change in dice.choices(ordinary, k=14):
             print(change.__name__)
             change()
@@ -168,6 +173,7 @@ def test_the_copy_is_equal_or_a_status_says_why(request, source, sink, seed, fol
             (pipeline.expire_records, "deleted before"),
             (pipeline.recreate_topic, "recreated"),
             (pipeline.add_partitions, "more partitions"),
+            (pipeline.widen_key, "key schema"),
         ]
         hazard, complaint = hazards[seed % len(hazards)]
         if dice.random() < 0.5 and hazard.__self__ is table:

@@ -79,6 +79,7 @@ impl Sink<'_> {
                 }
             }
         };
+        self.gaps.on_decoded(&record);
         loop {
             match self.pipeline.transform(&mut record, Some(origin), &mut next) {
                 Ok(Outcome::Keep) => return Ok(Some(record)),

@@ -10,7 +10,7 @@ use client::{
     Admin, Cluster, ConsumerRecord, EARLIEST, Error, IsolationLevel, LATEST, OffsetReset, PositionReset,
     TopicPartition, list_offsets,
 };
-use connect_api::{Health, SinkOffsets};
+use connect_api::{Health, Record, Schema, SinkOffsets};
 use tokio::time::timeout;
 
 use crate::ReadTopic;
@@ -34,6 +34,8 @@ pub struct Gaps<'a> {
     overdue: BTreeMap<TopicPartition, Range<i64>>,
     /// The topics that have got more partitions. That matters only if their records have keys.
     grown: BTreeSet<String>,
+    /// The schema of each topic's latest key.
+    key_schemas: BTreeMap<Arc<str>, Schema>,
     /// The recreated topics in which the group has no offsets yet.
     recreated: BTreeSet<String>,
 }
@@ -49,6 +51,7 @@ impl<'a> Gaps<'a> {
             skipped: BTreeMap::new(),
             overdue: BTreeMap::new(),
             grown: BTreeSet::new(),
+            key_schemas: BTreeMap::new(),
             recreated: BTreeSet::new(),
         }
     }
@@ -92,19 +95,38 @@ impl<'a> Gaps<'a> {
         );
     }
 
+    fn report_moved_keys(&self, topic: &str, cause: &str) {
+        self.health.report_gap(
+            &format!("worker.order.{topic}"),
+            format_args!(
+                "The topic {topic} has got {cause}, which moves keys to other partitions. If the sink was behind at that \
+                 time, an older record of a key may have overwritten a newer one. Compare the sink's target with its source."
+            ),
+        );
+    }
+
+    /// Takes a record before its transforms. Producers choose the partition by the key's bytes, which include its schema.
+    #[inline]
+    pub fn on_decoded(&mut self, record: &Record) {
+        let Some(schema) = &record.key.schema else { return };
+        if record.key.value.is_null() || self.key_schemas.get(&record.topic) == Some(schema) {
+            return;
+        }
+        let earlier = self.key_schemas.insert(Arc::clone(&record.topic), schema.clone());
+        // A schema with another name belongs to another table that shares the topic.
+        if earlier.is_some_and(|earlier| earlier.name() == schema.name())
+            && self.run.read_topic(&record.topic).is_some_and(|topic| topic.partitions > 1)
+        {
+            self.report_moved_keys(&record.topic, "a new key schema");
+        }
+    }
+
     /// Takes consecutive records of one partition.
     pub fn on_records(&mut self, partition: &TopicPartition, records: &[ConsumerRecord]) {
         let topic = &partition.topic;
         if self.grown.contains(&**topic) && records.iter().any(|record| record.key.is_some()) {
             self.grown.remove(&**topic);
-            self.health.warn(
-                &format!("worker.partitions.{topic}"),
-                format_args!(
-                    "The topic {topic} has got more partitions, which moves keys between them. If the sink was behind \
-                     at that time, an older record of a key may have overwritten a newer one. Compare the sink's target \
-                     with its source."
-                ),
-            );
+            self.report_moved_keys(topic, "more partitions");
         }
         let Some(mut overdue) = self.overdue.remove(partition) else { return };
         for record in records {
