@@ -42,6 +42,7 @@ use types::TopicPartition;
 
 pub use assignor::{Assignments, Assignor, Member};
 pub use config::{ConsumerConfig, ConsumerOptions, GroupProtocol, IsolationLevel, OffsetReset};
+pub use fetched::LogEvents;
 pub use group_offsets::GroupOffsets;
 pub use offsets::{Committed, EARLIEST, LATEST, Listed, ListedOffset, list as list_offsets};
 pub use positions::PositionReset;
@@ -112,6 +113,8 @@ pub struct Consumer {
     revoked: BTreeMap<TopicPartition, Position>,
     rebalances: Rebalances,
     resets: BTreeMap<TopicPartition, PositionReset>,
+    /// `None` until the application asks for them.
+    log_events: Option<BTreeMap<TopicPartition, LogEvents>>,
     last_commit: Instant,
     committing: Option<JoinHandle<()>>,
     /// The offsets of `commit_async` that wait for the commit in progress.
@@ -178,6 +181,7 @@ impl Consumer {
             revoked: BTreeMap::new(),
             rebalances: Rebalances::default(),
             resets: BTreeMap::new(),
+            log_events: None,
             last_commit: Instant::now(),
             committing: None,
             unsent_offsets: Arc::default(),
@@ -300,6 +304,12 @@ impl Consumer {
     /// ```
     pub fn take_rebalances(&mut self) -> Vec<Rebalance> {
         self.rebalances.take()
+    }
+
+    /// Returns the compacted records and aborted transactions that the consumer has passed since the last call. The
+    /// first call starts collecting them.
+    pub fn take_log_events(&mut self) -> BTreeMap<TopicPartition, LogEvents> {
+        self.log_events.replace(BTreeMap::new()).unwrap_or_default()
     }
 
     /// The offset of the next record that `poll` returns.
@@ -490,6 +500,14 @@ impl Consumer {
                 unpacked_bytes += bytes;
                 position.offset = Some(fetched.fetch_offset);
                 position.leader_epoch = fetched.leader_epoch;
+                if let Some(events) = &mut self.log_events
+                    && fetched.events != LogEvents::default()
+                {
+                    events
+                        .entry(fetched.partition.clone())
+                        .or_default()
+                        .add(std::mem::take(&mut fetched.events));
+                }
                 if !fetched.is_used_up() {
                     continue;
                 }

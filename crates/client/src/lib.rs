@@ -50,8 +50,8 @@ pub use config::{ClientConfig, ClusterOptions};
 pub use connection::Connection;
 pub use consumer::{
     Assignments, Assignor, Committed, Consumer, ConsumerConfig, ConsumerOptions, EARLIEST, GroupMetadata,
-    GroupOffsets, GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, Member, OffsetReset,
-    PartitionReader, Pattern, PositionReset, Rebalance, RecordStream, list_offsets,
+    GroupOffsets, GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, LogEvents, Member,
+    OffsetReset, PartitionReader, Pattern, PositionReset, Rebalance, RecordStream, list_offsets,
 };
 pub use dead_letters::{DeadLetter, DeadLetters, LetterFilter, LetterId, LetterPage, Original, Resent};
 pub use duration::iso_duration;

@@ -15,6 +15,23 @@ pub const BATCH_BYTES_MAX: usize = 1 << 30;
 /// The maximum number of records to preallocate space for, based only on the record count in the batch header.
 const RECORDS_AHEAD_MAX: usize = 4096;
 
+/// What the consumer has passed in a partition's log, besides records.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LogEvents {
+    /// The position from which the consumer first read across records that compaction has removed.
+    pub compacted_from: Option<i64>,
+    /// The number of aborted transactions whose records `read_uncommitted` did not hide.
+    pub aborted_transactions: u64,
+}
+
+impl LogEvents {
+    pub(super) fn add(&mut self, later: LogEvents) {
+        self.compacted_from = self.compacted_from.or(later.compacted_from);
+        self.aborted_transactions += later.aborted_transactions;
+    }
+}
+
 /// The data of one partition in one response.
 #[derive(Debug)]
 pub struct Fetched {
@@ -35,6 +52,8 @@ pub struct Fetched {
     pub unpacked_bytes: usize,
     /// The leader epoch of the last batch that `next` has passed, also of one without visible records.
     pub leader_epoch: Option<i32>,
+    /// The events up to the end of that batch.
+    pub events: LogEvents,
     /// The records of that batch that `take` has not handed out, and the offset after the batch.
     rest: std::vec::IntoIter<ConsumerRecord>,
     after_rest: i64,
@@ -64,6 +83,7 @@ impl Fetched {
             last_offset: i64::MAX,
             unpacked_bytes: 0,
             leader_epoch: None,
+            events: LogEvents::default(),
             rest: Vec::new().into_iter(),
             after_rest: fetch_offset,
         }
@@ -97,14 +117,25 @@ impl Fetched {
             batch.verify_crc().map_err(|error| self.corrupt(position, &error.to_string()))?;
         }
         let next = batch.next_offset().0.max(position);
+        let is_hidden = self.is_hidden(&batch);
         // Compaction can leave an empty batch behind to preserve a producer's sequence number. Such a batch has nothing
         // to decompress.
-        let is_empty = self.is_hidden(&batch) || batch.record_count() == 0;
+        let is_empty = is_hidden || batch.record_count() == 0;
         let (records, unpacked_bytes) =
             if is_empty { (Vec::new(), 0) } else { self.decode(&buffer, &batch, position)? };
         // A batch that has failed stays, and fails again at the next call.
         (self.bytes, self.unpacked_bytes) = (buffer.slice(batch.bytes().len()..), unpacked_bytes);
         self.leader_epoch = epoch_of(&batch);
+        let is_compacted = if is_hidden {
+            batch.base_offset().0 > position
+        } else {
+            (records.len() as i64) < next.saturating_sub(position)
+        };
+        let is_visible_abort = self.aborted.is_none() && batch.is_control() && is_abort(&batch);
+        self.events.add(LogEvents {
+            compacted_from: is_compacted.then_some(position),
+            aborted_transactions: is_visible_abort.into(),
+        });
         Ok(Some((records, next)))
     }
 
