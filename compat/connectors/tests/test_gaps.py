@@ -2,6 +2,7 @@
 
 import time
 
+import confluent_kafka
 import pytest
 
 from harness.process import until
@@ -113,3 +114,33 @@ def test_a_new_key_schema_moves_keys_only_among_several_partitions(partitions, k
     worker.put(name, {"connector.class": "FileStreamSink", "file": file, "topics": name, "value.converter": STRING})
     until("both records", lambda: file.exists() and len(file.read_text().split()) == 2)
     assert ("key schema" in " ".join(worker.complaints(name))) == (partitions > 1)
+
+
+def test_aborted_records_and_placeholders_are_counted(kafka, worker, name, folder):
+    kafka.create(name)
+    producer = confluent_kafka.Producer({"bootstrap.servers": kafka.bootstrap, "transactional.id": name})
+    producer.init_transactions()
+    for end in [producer.commit_transaction, producer.abort_transaction]:
+        producer.begin_transaction()
+        producer.produce(name, with_schema({"body": "string"}, {"body": "__debezium_unavailable_value"}))
+        producer.flush()
+        end()
+    config = {"connector.class": "FileStreamSink", "file": folder / "out", "topics": name}
+    worker.put(name, config | {"consumer.override.isolation.level": "read_uncommitted"})
+    worker.warning(name, "REPLICA IDENTITY FULL. Count so far: 2.")
+    worker.warning(name, "read_committed. Count so far: 1.")
+
+
+@pytest.mark.full
+def test_a_source_reports_changes_of_its_topic(kafka, worker, name):
+    kafka.create(name)
+    config = {"connector.class": "DatagenConnector", "quickstart": "users", "kafka.topic": name, "max.interval": 50}
+    worker.put(name, config | {"producer.override.metadata.max.age.ms": 200})
+    kafka.records(name, 20)
+    assert not worker.complaints(name)
+    kafka.add_partitions(name, 2)
+    worker.warning(name, "more partitions")
+    worker.stop_connector(name)
+    kafka.delete(name)
+    worker.resume(name)
+    worker.warning(name, "recreated")

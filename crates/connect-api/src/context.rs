@@ -1,6 +1,6 @@
 //! What the worker lends to a connector or a task. The worker and the test kit build these; plugins use them.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -120,6 +120,7 @@ pub struct SinkContext {
     /// The task's own metrics.
     pub metrics: Metrics,
     can_report: bool,
+    handles_placeholders: Rc<Cell<bool>>,
     requests: Rc<RefCell<Vec<SinkRequest>>>,
     partition_counts: Option<Rc<dyn PartitionCounts>>,
 }
@@ -127,7 +128,15 @@ pub struct SinkContext {
 impl SinkContext {
     /// `can_report` is true if the connector has a dead letter topic or logs errors.
     pub fn new(connector: Arc<str>, task: u32, metrics: Metrics, can_report: bool) -> SinkContext {
-        SinkContext { connector, task, metrics, can_report, requests: Rc::default(), partition_counts: None }
+        SinkContext {
+            connector,
+            task,
+            metrics,
+            can_report,
+            handles_placeholders: Rc::default(),
+            requests: Rc::default(),
+            partition_counts: None,
+        }
     }
 
     /// For the worker: a context that knows the topics' partitions.
@@ -157,6 +166,18 @@ impl SinkContext {
     /// The task's warnings and retries, which its status shows.
     pub fn health(&self) -> &Health {
         self.metrics.health()
+    }
+
+    /// The task keeps the stored value where a change event has Debezium's placeholder for an unchanged one. Without this
+    /// call, the worker counts such records as a loss.
+    pub fn handle_placeholders(&self) {
+        self.handles_placeholders.set(true);
+    }
+
+    /// For the worker: whether the task has called [`SinkContext::handle_placeholders`].
+    #[doc(hidden)]
+    pub fn handles_placeholders(&self) -> bool {
+        self.handles_placeholders.get()
     }
 
     /// The next record of the partition will be the one at `offset`.

@@ -7,6 +7,9 @@ use std::time::{Duration, Instant, SystemTime};
 
 /// The most warnings of one task. Those with further keys share one place.
 const WARNINGS_MAX: usize = 100;
+/// The most counted losses of one task. Further ones share one count, and so leave space for other warnings.
+const LOSSES_MAX: usize = 50;
+const FURTHER_LOSSES: &str = "~further losses";
 /// A longer warning or cause is cut.
 const TEXT_BYTES_MAX: usize = 2000;
 /// A warning that counts records has a new text for each of them, and must not fill the log.
@@ -35,6 +38,18 @@ struct State {
     overflow: Option<(String, Warning)>,
     retry: Option<Retry>,
     restart_hazard: Option<String>,
+}
+
+impl State {
+    /// Returns false if no loss has this key.
+    fn add_to_loss(&mut self, key: &str, count: u64) -> bool {
+        let Some(Warning { kind: Kind::Loss(total), is_inherited, .. }) = self.warnings.get_mut(key) else {
+            return false;
+        };
+        *total = total.saturating_add(count);
+        *is_inherited = false;
+        true
+    }
 }
 
 #[derive(Clone)]
@@ -109,14 +124,19 @@ impl Health {
         if count == 0 {
             return;
         }
-        if let Some(Warning { kind: Kind::Loss(total), is_inherited, .. }) =
-            self.state().warnings.get_mut(key)
-        {
-            *total = total.saturating_add(count);
-            *is_inherited = false;
+        let mut state = self.state();
+        if state.add_to_loss(key, count) || state.add_to_loss(FURTHER_LOSSES, count) {
             return;
         }
-        self.add_warning(key, self.shown(description), Kind::Loss(count));
+        let losses = state.warnings.values().filter(|warning| matches!(warning.kind, Kind::Loss(_))).count();
+        drop(state);
+        if losses < LOSSES_MAX {
+            self.add_warning(key, self.shown(description), Kind::Loss(count));
+        } else {
+            let text =
+                self.shown(format_args!("Further losses are counted together. The first: {description}"));
+            self.add_warning(FURTHER_LOSSES, text, Kind::Loss(count));
+        }
     }
 
     /// Warns of input that the task has missed. A later start cannot find such a gap again, so the worker keeps the
@@ -294,6 +314,13 @@ mod tests {
         health.inherit_warnings(&earlier);
         health.count_loss("price", 3, "Prices are rounded.");
         assert_eq!(health.warnings(), ["Prices are rounded. Count so far: 5."]);
+        for number in 1..150 {
+            health.count_loss(&number.to_string(), 1, "Nulls.");
+        }
+        assert_eq!(
+            health.warnings()[LOSSES_MAX..],
+            ["Further losses are counted together. The first: Nulls. Count so far: 100."]
+        );
     }
 
     #[test]

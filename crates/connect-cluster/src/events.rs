@@ -25,8 +25,8 @@ pub fn on_event(shared: &Arc<Shared>, event: Event) {
                 run.publisher = Some(Publisher::start(Arc::clone(shared), connector));
             }
         }
-        Event::TopicUsed { id, topic, read } if local.configs.contains(&id.connector) => {
-            let found = Some(TopicUse { task: id.task, time_ms: wall_clock_ms(), read });
+        Event::TopicUsed { id, topic, known } if local.configs.contains(&id.connector) => {
+            let found = Some(TopicUse { task: id.task, time_ms: wall_clock_ms(), known });
             local.write_status(StatusRecord::Topic { connector: id.connector, topic, found });
         }
         Event::TopicUsed { .. } => {}
@@ -141,10 +141,10 @@ impl Local {
         }
     }
 
-    /// Keeps a sink's topics in its list, without their state.
-    pub fn forget_reading(&mut self, connector: &str) {
+    /// Keeps a connector's topics in its list, without their state.
+    pub fn forget_topic_states(&mut self, connector: &str) {
         for (topic, mut found) in self.statuses.topics.get(connector).cloned().unwrap_or_default() {
-            if found.read.take().is_some() {
+            if found.known.take().is_some() {
                 self.write_status(StatusRecord::Topic {
                     connector: connector.to_owned(),
                     topic,

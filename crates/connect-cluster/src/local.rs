@@ -214,7 +214,8 @@ impl Local {
         };
         let target = self.configs.target(name);
         let topics = self.statuses.topics.get(name).into_iter().flatten();
-        let topics = topics.filter_map(|(topic, found)| Some((topic.clone(), found.read.clone()?))).collect();
+        let topics =
+            topics.filter_map(|(topic, found)| Some((topic.clone(), found.known.clone()?))).collect();
         let memory = TaskMemory { gaps, topics };
         match (task_id(job), permanent_failure.clone()) {
             (Some(id), None) => self.worker.start_task(&id, &connector.config, &own.config, target, memory),

@@ -119,14 +119,14 @@ pub enum Event {
         /// The name of the connector.
         connector: String,
     },
-    /// A task has read or written its first record of a topic, or a sink's topic has changed.
+    /// A task has read or written its first record of a topic, or the topic has changed.
     TopicUsed {
         /// The task.
         id: TaskId,
         /// The topic.
         topic: String,
-        /// What later runs of a sink must know of it.
-        read: Option<crate::ReadTopic>,
+        /// What later runs must know of it.
+        known: Option<crate::KnownTopic>,
     },
     /// An exactly-once source task starts, and waits for the outcome of a check.
     MayWrite {

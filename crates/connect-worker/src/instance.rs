@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep_until};
 use crate::health::{HealthTracker, InstanceLog};
 use crate::metrics::Meter;
 use crate::secrets::Secrets;
-use crate::{Event, ReadTopic, State, Status, TargetState, TaskId, TaskMemory, TaskMetrics, clients, lock};
+use crate::{Event, KnownTopic, State, Status, TargetState, TaskId, TaskMemory, TaskMetrics, clients, lock};
 
 /// What an instance runs.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,8 +63,7 @@ pub struct Instance {
     /// The trace of a permanent failure.
     pub permanent_failure: OnceLock<String>,
     pub health: HealthTracker,
-    /// The topics of a sink.
-    pub read_topics: Mutex<BTreeMap<String, ReadTopic>>,
+    pub known_topics: Mutex<BTreeMap<String, KnownTopic>>,
     graceful_timeout: Duration,
     version: Option<String>,
     /// None after the last event.
@@ -98,7 +97,7 @@ impl Instance {
             forbids_restart: AtomicBool::new(false),
             permanent_failure: OnceLock::new(),
             health: HealthTracker::new(Arc::clone(&log)),
-            read_topics: Mutex::default(),
+            known_topics: Mutex::default(),
             graceful_timeout,
             version: plugin.map(|plugin| plugin.version.to_owned()),
             events: Mutex::new(Some(events)),
@@ -113,7 +112,7 @@ impl Instance {
             self.health.of_run().report_gap(&key, message);
         }
         lock(&self.used_topics).extend(memory.topics.keys().map(|topic| Arc::from(topic.as_str())));
-        *lock(&self.read_topics) = memory.topics;
+        *lock(&self.known_topics) = memory.topics;
     }
 
     pub fn wish(&self) -> Wish {

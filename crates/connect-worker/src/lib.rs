@@ -37,7 +37,7 @@ pub use config::{ConfigInfos, check_config_size};
 pub use error::Error;
 pub use event::{ConnectorType, Event, Events, State, Status, TargetState, TaskId, WriteCheck};
 pub use health::{HealthReport, Retrying};
-pub use memory::{ReadTopic, TaskMemory};
+pub use memory::{KnownTopic, TaskMemory};
 pub use metrics::{FailedRecord, TaskGauge, TaskMetrics};
 pub use offsets::{ConnectorOffset, replace_private_file};
 pub use panics::abort_on_panic_in_this_thread;

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use client::messages::MetadataResponse;
+use client::messages::metadata_response::MetadataResponseTopic;
 use serde::{Deserialize, Serialize};
 
 /// The knowledge with which a task starts.
@@ -9,14 +11,14 @@ use serde::{Deserialize, Serialize};
 pub struct TaskMemory {
     /// The key and the message of each reported gap that no operator has dismissed.
     pub gaps: Vec<(String, String)>,
-    /// The topics that the connector has read.
-    pub topics: BTreeMap<String, ReadTopic>,
+    /// The topics that the connector has read or written.
+    pub topics: BTreeMap<String, KnownTopic>,
 }
 
-/// A topic as a sink last saw it. Brokers forget a group's offsets when they expire or their topic is deleted, so
-/// without this the sink would look like a new one.
+/// A topic as a connector last saw it. Brokers forget a group's offsets when they expire or their topic is deleted, so
+/// without this a sink would look like a new one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ReadTopic {
+pub struct KnownTopic {
     /// The id of the cluster.
     pub cluster_id: String,
     /// The id of the topic, unless the brokers are too old to have one.
@@ -25,6 +27,22 @@ pub struct ReadTopic {
     pub partitions: usize,
     /// Whether the sink's group has had an offset in the topic.
     pub has_offsets: bool,
-    /// When the sink began to read the topic.
+    /// When the connector began to use the topic.
     pub since_ms: i64,
+}
+
+impl KnownTopic {
+    pub(crate) fn new(metadata: &MetadataResponse, topic: &MetadataResponseTopic) -> KnownTopic {
+        KnownTopic {
+            cluster_id: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
+            topic_id: (!topic.topic_id.is_zero()).then(|| topic.topic_id.to_string()),
+            partitions: topic.partitions.len(),
+            has_offsets: false,
+            since_ms: crate::metrics::now_ms(),
+        }
+    }
+
+    pub(crate) fn replaces(&self, earlier: &KnownTopic) -> bool {
+        self.topic_id.as_ref().zip(earlier.topic_id.as_ref()).is_some_and(|(new, old)| new != old)
+    }
 }

@@ -9,7 +9,7 @@ use crate::config::ConnectorConfig;
 use crate::instance::Instance;
 use crate::tolerance::Tolerance;
 use crate::worker::Shared;
-use crate::{ConnectorType, Event, ReadTopic, TaskId, WorkerSettings, lock, sink, source};
+use crate::{ConnectorType, Event, KnownTopic, TaskId, WorkerSettings, lock, sink, source};
 
 /// One run of a task, from its start to a stop or a failure.
 pub struct TaskRun<'a> {
@@ -67,18 +67,33 @@ impl TaskRun<'_> {
         self.instance.send(Event::TopicUsed {
             id: self.id.clone(),
             topic: topic.to_owned(),
-            read: self.read_topic(topic),
+            known: self.known_topic(topic),
         });
     }
 
-    /// The topic as this sink last saw it.
-    pub fn read_topic(&self, topic: &str) -> Option<ReadTopic> {
-        lock(&self.instance.read_topics).get(topic).cloned()
+    /// The topic as this connector last saw it.
+    pub fn known_topic(&self, topic: &str) -> Option<KnownTopic> {
+        lock(&self.instance.known_topics).get(topic).cloned()
     }
 
-    /// Notes the state of a sink's topic. The herder hears only of topics from which the connector has read a record.
-    pub fn remember(&self, topic: &str, state: ReadTopic) {
-        let earlier = lock(&self.instance.read_topics).insert(topic.to_owned(), state.clone());
+    /// The same, unless that was in another cluster. A migration gives the same records a topic with another id.
+    pub fn earlier_topic(&self, topic: &str, current: &KnownTopic) -> Option<KnownTopic> {
+        self.known_topic(topic).filter(|earlier| earlier.cluster_id == current.cluster_id)
+    }
+
+    pub fn report_moved_keys(&self, topic: &str, cause: &str) {
+        self.instance.health.of_run().report_gap(
+            &format!("worker.order.{topic}"),
+            format_args!(
+                "The topic {topic} has got {cause}, which moves keys to other partitions. A sink that was behind at that \
+                 time can overwrite a key's newer record with an older one. Compare its target with the source."
+            ),
+        );
+    }
+
+    /// Notes the state of a topic. The herder hears only of topics in which the connector has read or written a record.
+    pub fn remember(&self, topic: &str, state: KnownTopic) {
+        let earlier = lock(&self.instance.known_topics).insert(topic.to_owned(), state.clone());
         if self.settings.tracks_topics && earlier != Some(state) && self.instance.has_used(topic) {
             self.report_topic(topic);
         }

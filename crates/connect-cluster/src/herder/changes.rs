@@ -252,7 +252,7 @@ impl Herder {
     pub async fn alter_offsets(&self, name: &str, offsets: Vec<ConnectorOffset>) -> Result<String, Error> {
         let config = self.prepare_offsets(name).await?;
         let message = self.shared.worker.alter_offsets(name, &config, offsets).await?;
-        self.forget_reading(name).await;
+        self.forget_topic_states(name).await;
         Ok(message)
     }
 
@@ -260,13 +260,13 @@ impl Herder {
     pub async fn reset_offsets(&self, name: &str) -> Result<String, Error> {
         let config = self.prepare_offsets(name).await?;
         let message = self.shared.worker.reset_offsets(name, &config).await?;
-        self.forget_reading(name).await;
+        self.forget_topic_states(name).await;
         Ok(message)
     }
 
     /// The operator has chosen where the connector continues, so missing offsets are no gap.
-    async fn forget_reading(&self, name: &str) {
-        self.shared.update(|local| local.forget_reading(name));
+    async fn forget_topic_states(&self, name: &str) {
+        self.shared.update(|local| local.forget_topic_states(name));
         if let Some(log) = self.shared.read(|local| local.status_log.clone()) {
             let _ = timeout(STOP_TIME_LIMIT, log.flush()).await;
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connect_worker::{HealthReport, ReadTopic, State};
+use connect_worker::{HealthReport, KnownTopic, State};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
@@ -60,7 +60,7 @@ pub struct TopicUse {
     pub task: u32,
     pub time_ms: i64,
     /// Kafka's workers ignore this.
-    pub read: Option<ReadTopic>,
+    pub known: Option<KnownTopic>,
 }
 
 /// One record. `None` is a tombstone.
@@ -84,12 +84,12 @@ impl StatusRecord {
             }
             StatusRecord::Topic { connector, topic, found } => (
                 format!("status-topic-{topic}:connector-{connector}"),
-                found.as_ref().map(|TopicUse { task, time_ms, read }| {
+                found.as_ref().map(|TopicUse { task, time_ms, known }| {
                     let mut value = json!({ "topic": {
                         "name": topic, "connector": connector, "task": task, "discoverTimestamp": time_ms,
                     } });
-                    if let Some(read) = read {
-                        value["read"] = json!(read);
+                    if let Some(known) = known {
+                        value["known"] = json!(known);
                     }
                     value
                 }),
@@ -109,7 +109,7 @@ impl StatusRecord {
                     false => Some(TopicUse {
                         task: u32::try_from(task.as_u64()?).ok()?,
                         time_ms: time.as_i64()?,
-                        read: ReadTopic::deserialize(&value["read"]).ok(),
+                        known: KnownTopic::deserialize(&value["known"]).ok(),
                     }),
                 };
                 return Some(StatusRecord::Topic { connector: connector.into(), topic: topic.into(), found });

@@ -23,6 +23,7 @@ impl<const MAKER: usize> SinkTask for Task<MAKER> {
     async fn start(config: Config, context: SinkContext) -> Result<Self> {
         let mut settings = Settings::new(&config, MAKER == DEBEZIUM)?;
         settings.health = context.health().clone();
+        context.handle_placeholders();
         let settings = Rc::new(settings);
         for warning in settings.address.warnings() {
             context.health().warn(&warning, &warning);

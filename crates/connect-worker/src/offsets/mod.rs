@@ -28,9 +28,19 @@ pub struct ConnectorOffset {
 
 pub async fn list(config: &ConnectorConfig) -> Result<Vec<ConnectorOffset>, Error> {
     match config.connector_type() {
-        ConnectorType::Source => SourceOffsets::new(config)?.list().await,
+        ConnectorType::Source => Ok(without_notes(SourceOffsets::new(config)?.list().await?)),
         ConnectorType::Sink => sinks::list(config).await,
     }
+}
+
+/// Sources store notes beside their offsets, to detect gaps. Scripts expect only the members that Java's connectors have.
+fn without_notes(mut offsets: Vec<ConnectorOffset>) -> Vec<ConnectorOffset> {
+    let is_note = |name: &String| name.starts_with("barnabas.");
+    offsets.retain(|entry| !entry.partition.iter().flat_map(JsonMap::keys).any(is_note));
+    for offset in offsets.iter_mut().filter_map(|entry| entry.offset.as_mut()) {
+        offset.retain(|name, _| !is_note(name));
+    }
+    offsets
 }
 
 /// Sets offsets, or deletes all of them. Returns Kafka's message.

@@ -16,8 +16,9 @@ impl Sink<'_> {
         let mut positions = self.consumer.positions();
         positions.retain(|partition, _| partitions.contains(partition));
         // A commit of the offset from `auto.offset.reset` would hide that the group has lost its own.
-        positions
-            .retain(|partition, _| self.progress.has_begun(partition) || !self.unchecked.contains(partition));
+        positions.retain(|partition, _| {
+            self.progress.start(partition).is_some() || !self.unchecked.contains_key(partition)
+        });
         let read: SinkOffsets =
             positions.iter().map(|(partition, at)| (partition.clone(), at.offset)).collect();
         let current = self.progress.current(&read);

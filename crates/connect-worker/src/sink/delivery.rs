@@ -5,7 +5,7 @@ use std::sync::Arc;
 use client::{ConsumerRecord, TopicPartition};
 use connect_api::{Error, Origin, Outcome, Record, Result, SinkRecord};
 
-use super::{Sink, after};
+use super::{Sink, after, placeholders};
 use crate::FailedRecord;
 use crate::error::worse;
 use crate::tolerance::{Failure, Retries, Stage};
@@ -38,6 +38,9 @@ impl Sink<'_> {
             };
             match self.convert(raw, &origin).await {
                 Ok(Some(record)) => {
+                    if !self.context.handles_placeholders() {
+                        placeholders::count(&record, self.context.health());
+                    }
                     let raw = self.dead_letters.is_some().then(|| Arc::new(raw.clone()));
                     self.batch.push(SinkRecord { record, origin, raw });
                 }
@@ -61,7 +64,6 @@ impl Sink<'_> {
         for chunk in records.chunk_by(is_same) {
             let partition = partition_of(&chunk[0]);
             self.progress.hold(&partition, chunk[0].offset);
-            self.gaps.on_records(&partition, chunk);
             self.run.track(&partition.topic);
         }
     }

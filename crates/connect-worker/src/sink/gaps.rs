@@ -2,26 +2,29 @@
 //! The sink goes on with what is left, as `auto.offset.reset` says.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
 use client::{
-    Admin, Cluster, ConsumerRecord, EARLIEST, Error, IsolationLevel, LATEST, OffsetReset, PositionReset,
+    Admin, Cluster, EARLIEST, Error, IsolationLevel, LATEST, LogEvents, OffsetReset, PositionReset,
     TopicPartition, list_offsets,
 };
 use connect_api::{Health, Record, Schema, SinkOffsets};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
-use crate::ReadTopic;
+use crate::KnownTopic;
 use crate::metrics::now_ms;
 use crate::task::TaskRun;
 
 /// The task reads nothing during a check.
-const CHECK_TIMEOUT: Duration = Duration::from_secs(10);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
+/// Kafka's default, for a sink that may not describe its topic's configs.
+const DELETE_RETENTION_MS: i64 = 86_400_000;
+/// A sink that reads a compacted topic passes removed records all the time.
+const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Partitions, each with its next offset. Without one, reading begins at the group's offset.
-type Positions = BTreeMap<TopicPartition, Option<i64>>;
+/// Partitions, each with the offset that the sink has chosen, if it keeps its own.
+pub type Positions = BTreeMap<TopicPartition, Option<i64>>;
 
 pub struct Gaps<'a> {
     run: &'a TaskRun<'a>,
@@ -30,14 +33,15 @@ pub struct Gaps<'a> {
     offset_reset: OffsetReset,
     /// The number of deleted offsets that this run has skipped in each topic.
     skipped: BTreeMap<Arc<str>, i64>,
-    /// Unread offsets that are old enough for compaction to remove their tombstones.
-    overdue: BTreeMap<TopicPartition, Range<i64>>,
+    /// The group's offsets at the last check.
+    committed: SinkOffsets,
+    /// Where the sink has first passed compacted records since `compaction_checked`.
+    compacted: SinkOffsets,
+    compaction_checked: Option<Instant>,
     /// The topics that have got more partitions. That matters only if their records have keys.
     grown: BTreeSet<String>,
     /// The schema of each topic's latest key.
     key_schemas: BTreeMap<Arc<str>, Schema>,
-    /// The recreated topics in which the group has no offsets yet.
-    recreated: BTreeSet<String>,
 }
 
 impl<'a> Gaps<'a> {
@@ -49,20 +53,22 @@ impl<'a> Gaps<'a> {
             cluster,
             offset_reset,
             skipped: BTreeMap::new(),
-            overdue: BTreeMap::new(),
+            committed: SinkOffsets::new(),
+            compacted: SinkOffsets::new(),
+            compaction_checked: None,
             grown: BTreeSet::new(),
             key_schemas: BTreeMap::new(),
-            recreated: BTreeSet::new(),
         }
     }
 
     pub fn on_reset(&mut self, partition: &TopicPartition, reset: &PositionReset) {
         let topic = &partition.topic;
         let PositionReset { from, to, .. } = *reset;
-        self.overdue.remove(partition);
+        // A sink's own offset can be behind the group's, because of transaction markers and filtered records.
+        let is_read = self.committed.remove(partition) >= Some(to);
         if reset.is_topic_recreated {
             self.report_recreated(topic);
-        } else if to > from {
+        } else if to > from && !is_read {
             let total = self.skipped.entry(Arc::clone(topic)).or_default();
             *total += to - from;
             let last = to - 1;
@@ -95,104 +101,79 @@ impl<'a> Gaps<'a> {
         );
     }
 
-    fn report_moved_keys(&self, topic: &str, cause: &str) {
-        self.health.report_gap(
-            &format!("worker.order.{topic}"),
-            format_args!(
-                "The topic {topic} has got {cause}, which moves keys to other partitions. If the sink was behind at that \
-                 time, an older record of a key may have overwritten a newer one. Compare the sink's target with its source."
-            ),
-        );
-    }
-
     /// Takes a record before its transforms. Producers choose the partition by the key's bytes, which include its schema.
     #[inline]
     pub fn on_decoded(&mut self, record: &Record) {
+        if record.key.value.is_null() {
+            return;
+        }
+        if self.grown.remove(&*record.topic) {
+            self.run.report_moved_keys(&record.topic, "more partitions");
+        }
         let Some(schema) = &record.key.schema else { return };
-        if record.key.value.is_null() || self.key_schemas.get(&record.topic) == Some(schema) {
+        if self.key_schemas.get(&record.topic) == Some(schema) {
             return;
         }
         let earlier = self.key_schemas.insert(Arc::clone(&record.topic), schema.clone());
         // A schema with another name belongs to another table that shares the topic.
         if earlier.is_some_and(|earlier| earlier.name() == schema.name())
-            && self.run.read_topic(&record.topic).is_some_and(|topic| topic.partitions > 1)
+            && self.run.known_topic(&record.topic).is_some_and(|topic| topic.partitions > 1)
         {
-            self.report_moved_keys(&record.topic, "a new key schema");
+            self.run.report_moved_keys(&record.topic, "a new key schema");
         }
     }
 
-    /// Takes consecutive records of one partition.
-    pub fn on_records(&mut self, partition: &TopicPartition, records: &[ConsumerRecord]) {
+    pub fn on_log_events(&mut self, partition: TopicPartition, events: LogEvents) {
         let topic = &partition.topic;
-        if self.grown.contains(&**topic) && records.iter().any(|record| record.key.is_some()) {
-            self.grown.remove(&**topic);
-            self.report_moved_keys(topic, "more partitions");
+        if events.aborted_transactions > 0 {
+            self.health.count_loss(
+                &format!("worker.aborted.{topic}"),
+                events.aborted_transactions,
+                format_args!(
+                    "The sink has written the records of aborted transactions in {topic}. To leave them out, set \
+                     consumer.override.isolation.level=read_committed."
+                ),
+            );
         }
-        let Some(mut overdue) = self.overdue.remove(partition) else { return };
-        for record in records {
-            match overdue.next() {
-                None => return,
-                Some(expected) if record.offset > expected => {
-                    return self.health.report_gap(
-                        &format!("worker.compacted.{topic}"),
-                        format_args!(
-                            "The sink is more than delete.retention.ms behind in the compacted topic {topic}, and the \
-                             offset {expected} of {partition} is gone. It may have missed tombstones, and so kept deleted \
-                             keys. Empty the sink's target and reset its offsets, and raise delete.retention.ms."
-                        ),
-                    );
-                }
-                Some(_) => overdue.start = record.offset + 1,
-            }
+        // At offset 0, the sink has read nothing that a tombstone could delete.
+        if let Some(offset @ 1..) = events.compacted_from {
+            self.compacted.entry(partition).or_insert(offset);
         }
-        self.overdue.insert(partition.clone(), overdue);
-    }
-
-    /// The topics that a check has found recreated. Offsets that the sink has stored itself belong to the old topics.
-    pub fn take_recreated(&mut self) -> BTreeSet<String> {
-        std::mem::take(&mut self.recreated)
     }
 
     pub fn on_commit(&self, offsets: &SinkOffsets) {
         for partition in offsets.keys() {
-            if let Some(known) = self.run.read_topic(&partition.topic) {
-                self.run.remember(&partition.topic, ReadTopic { has_offsets: true, ..known });
+            if let Some(known) = self.run.known_topic(&partition.topic) {
+                self.run.remember(&partition.topic, KnownTopic { has_offsets: true, ..known });
             }
         }
     }
 
     /// Finds what has happened to these partitions while the task did not read them. Reading must wait until this succeeds,
     /// because a commit would hide that offsets were lost.
-    pub async fn check(&mut self, positions: Positions) -> Result<(), Error> {
-        let late = |_| Error::TimedOut("the brokers have not described the sink's topics in time".to_owned());
-        timeout(CHECK_TIMEOUT, self.compare(positions)).await.map_err(late)?
-    }
-
-    async fn compare(&mut self, positions: Positions) -> Result<(), Error> {
+    /// Returns a partition of a recreated topic in which the sink has chosen an offset of the old topic.
+    pub async fn check(&mut self, positions: Positions) -> Result<Option<TopicPartition>, Error> {
         let names: BTreeSet<&str> = positions.keys().map(|partition| &*partition.topic).collect();
         let metadata = self.cluster.refresh(Some(&Vec::from_iter(names))).await?;
         let committed =
             Admin::new(self.cluster.clone()).group_offsets(&self.run.connector.group_id()).await?;
         let with_offsets: BTreeSet<&str> = committed.keys().map(|partition| &*partition.topic).collect();
-        let mut resumed = BTreeMap::new();
+        let mut outdated = None;
         for topic in metadata.topics.iter().filter(|topic| topic.error_code == 0) {
             let Some(name) = topic.name.as_deref() else { continue };
-            let mut current = ReadTopic {
-                cluster_id: metadata.cluster_id.as_deref().unwrap_or_default().to_owned(),
-                topic_id: (!topic.topic_id.is_zero()).then(|| topic.topic_id.to_string()),
-                partitions: topic.partitions.len(),
-                has_offsets: with_offsets.contains(name),
-                since_ms: now_ms(),
-            };
-            // After a migration with a mirror or a backup, the same records are in a topic with another id.
-            match self.run.read_topic(name).filter(|earlier| earlier.cluster_id == current.cluster_id) {
+            let mut current =
+                KnownTopic { has_offsets: with_offsets.contains(name), ..KnownTopic::new(&metadata, topic) };
+            match self.run.earlier_topic(name, &current) {
                 None => {}
-                Some(ReadTopic { topic_id: Some(earlier), .. })
-                    if current.topic_id.as_ref() != Some(&earlier) =>
-                {
+                Some(earlier) if current.replaces(&earlier) => {
                     self.report_recreated(name);
-                    if !current.has_offsets {
-                        self.recreated.insert(name.to_owned());
+                    for (partition, position) in &positions {
+                        if &*partition.topic == name
+                            && *position > Some(0)
+                            && !committed.contains_key(partition)
+                        {
+                            outdated = Some(partition.clone());
+                        }
                     }
                 }
                 Some(earlier) if earlier.has_offsets && !current.has_offsets => {
@@ -203,19 +184,12 @@ impl<'a> Gaps<'a> {
                         self.grown.insert(name.to_owned());
                     }
                     current.since_ms = earlier.since_ms;
-                    resumed.insert(name, earlier.since_ms);
                 }
             }
             self.run.remember(name, current);
         }
-        let mut starts = SinkOffsets::new();
-        for (partition, position) in positions {
-            self.overdue.remove(&partition);
-            if let Some(start) = position.or_else(|| Some(committed.get(&partition)?.offset)) {
-                starts.insert(partition, start);
-            }
-        }
-        self.find_overdue(&resumed, &starts).await
+        self.committed = committed.into_iter().map(|(partition, at)| (partition, at.offset)).collect();
+        Ok(outdated)
     }
 
     async fn check_lost_offsets(&self, topic: &str, positions: &Positions) {
@@ -228,53 +202,60 @@ impl<'a> Gaps<'a> {
             self.health.report_gap(
                 &format!("worker.expired.{topic}"),
                 format_args!(
-                    "The sink's offsets in the topic {topic} have expired or were deleted, and it does not read the topic \
-                     from offset 0. It may have missed records. Compare the sink's target with its source."
+                    "The sink's offsets in the topic {topic} have expired or were deleted, and the topic's first records \
+                     are not available. It may have missed records. Compare the sink's target with its source."
                 ),
             );
         }
     }
 
-    /// `resumed` has the time at which the sink began to read each topic.
-    async fn find_overdue(
-        &mut self,
-        resumed: &BTreeMap<&str, i64>,
-        starts: &SinkOffsets,
-    ) -> Result<(), Error> {
-        if resumed.is_empty() {
-            return Ok(());
-        }
-        let configs = Admin::new(self.cluster.clone()).topic_configs(resumed.keys()).await?;
+    pub fn is_compaction_check_due(&self) -> bool {
+        !self.compacted.is_empty()
+            && self.compaction_checked.is_none_or(|time| time.elapsed() > COMPACTION_CHECK_INTERVAL)
+    }
+
+    /// Reports the removed records that were old enough to have been tombstones. A failed check is repeated later.
+    pub async fn check_compaction(&mut self) {
+        self.compaction_checked = Some(Instant::now());
+        let topics: BTreeSet<&str> = self.compacted.keys().map(|partition| &*partition.topic).collect();
+        let admin = Admin::new(self.cluster.clone());
+        let Ok(Ok(configs)) = timeout(CHECK_TIMEOUT, admin.topic_configs(topics)).await else { return };
+        let compacted = std::mem::take(&mut self.compacted);
         let horizon = |topic: &str| {
-            // A sink does not need the permission to describe configs.
-            let entries = configs.get(topic)?.as_ref().ok()?;
-            let value =
-                |name: &str| entries.iter().find(|entry| entry.name.as_str() == name)?.value.as_deref();
-            let horizon_ms = now_ms().checked_sub(value("delete.retention.ms")?.parse().ok()?)?;
+            let entries = configs.get(topic).and_then(|entries| entries.as_ref().ok());
+            let entry =
+                entries.into_iter().flatten().find(|entry| entry.name.as_str() == "delete.retention.ms");
+            let retention_ms = entry.and_then(|entry| entry.value.as_deref()?.parse().ok());
+            let horizon_ms = now_ms().saturating_sub(retention_ms.unwrap_or(DELETE_RETENTION_MS));
             // A sink that began later has not read the values that the removed tombstones deleted.
-            (value("cleanup.policy")?.contains("compact") && *resumed.get(topic)? < horizon_ms)
-                .then_some(horizon_ms)
+            (self.run.known_topic(topic)?.since_ms < horizon_ms).then_some(horizon_ms)
         };
-        let begun = starts.iter().filter(|(_, start)| **start > 0);
-        let wanted: Vec<_> = begun
-            .filter_map(|(partition, _)| Some((partition.clone(), horizon(&partition.topic)?)))
+        let wanted: Vec<_> = compacted
+            .keys()
+            .filter_map(|partition| Some((partition.clone(), horizon(&partition.topic)?)))
             .collect();
-        let mut ends = self.offsets(&wanted).await;
-        let all_old = ends.iter().filter(|(_, end)| end.is_some_and(|end| end < 0));
-        let wanted: Vec<_> = all_old.map(|(partition, _)| (partition.clone(), LATEST)).collect();
-        ends.extend(self.offsets(&wanted).await);
-        for (partition, end) in ends {
-            if let (Some(start), Some(end)) = (starts.get(&partition), end) {
-                self.overdue.insert(partition, *start..end);
+        for (partition, first_recent) in self.offsets(&wanted).await {
+            let offset = compacted[&partition];
+            let topic = &partition.topic;
+            match first_recent {
+                None => _ = self.compacted.insert(partition, offset),
+                Some(recent) if (0..=offset).contains(&recent) => {}
+                Some(_) => self.health.report_gap(
+                    &format!("worker.compacted.{topic}"),
+                    format_args!(
+                        "Compaction has removed records of {partition} from offset {offset} on, while the sink was more than \
+                         delete.retention.ms behind. It may have missed tombstones, and so kept deleted keys. Compare the \
+                         sink's target with its source, and raise delete.retention.ms."
+                    ),
+                ),
             }
         }
-        Ok(())
     }
 
     /// A partition without a leader has no offset. It must not keep the task from reading the others.
-    async fn offsets(&self, wanted: &[(TopicPartition, i64)]) -> Positions {
+    async fn offsets(&self, wanted: &[(TopicPartition, i64)]) -> BTreeMap<TopicPartition, Option<i64>> {
         let listing = list_offsets(&self.cluster, IsolationLevel::ReadUncommitted, wanted);
-        let listed = timeout(CHECK_TIMEOUT / 3, listing).await.unwrap_or_default();
+        let listed = timeout(CHECK_TIMEOUT, listing).await.unwrap_or_default();
         let offset = |partition| Some(listed.get(partition)?.as_ref().ok()?.offset);
         wanted.iter().map(|(partition, _)| (partition.clone(), offset(partition))).collect()
     }

@@ -7,6 +7,7 @@ mod delivery;
 mod gaps;
 mod missing_topics;
 mod partition_counts;
+mod placeholders;
 mod predecessors;
 mod progress;
 
@@ -23,7 +24,7 @@ use connect_api::{Error, Regex, Result, SinkContext, SinkRecord, SinkRequest};
 use tokio::time::{Instant, sleep, timeout};
 
 use dead_letters::DeadLetters;
-use gaps::Gaps;
+use gaps::{Gaps, Positions};
 use missing_topics::Topics;
 use partition_counts::CurrentPartitions;
 use predecessors::Predecessors;
@@ -56,13 +57,9 @@ struct Sink<'a> {
     progress: Progress,
     gaps: Gaps<'a>,
     /// The partitions that are not read until `gaps` has checked them.
-    unchecked: BTreeSet<TopicPartition>,
-    /// Those of them that are newly assigned.
-    opened: BTreeSet<TopicPartition>,
+    unchecked: Positions,
     /// Set while that check fails.
     failing_check: Option<RetriedStep>,
-    /// Since when a pause or a retry keeps the task from reading.
-    blocked_since: Option<Instant>,
     /// The records that the sink has not accepted yet.
     batch: Vec<SinkRecord>,
     /// The delay that the sink has asked for.
@@ -146,6 +143,7 @@ fn subscribe(run: &TaskRun<'_>) -> Result<Subscription> {
     }
     // From now on a poll returns at each rebalance, before the group gives partitions to another member.
     consumer.take_rebalances();
+    consumer.take_log_events();
     let cluster = clients::cluster(&properties)?;
     let has_own_id = properties.get("client.id") == Some(&client_id);
     let predecessors =
@@ -181,10 +179,8 @@ impl<'a> Sink<'a> {
             dead_letters,
             progress: Progress::default(),
             gaps: Gaps::new(run, cluster, offset_reset),
-            unchecked: BTreeSet::new(),
-            opened: BTreeSet::new(),
+            unchecked: Positions::new(),
             failing_check: None,
-            blocked_since: None,
             batch: Vec::new(),
             retry_delay: None,
             retries: Retries::default(),
@@ -226,7 +222,9 @@ impl<'a> Sink<'a> {
                 active_at = now;
             }
             instance.report(if is_paused { State::Paused } else { State::Running });
-            instance.until_stop(self.check_gaps(is_paused)).await;
+            if !is_paused {
+                self.check_gaps().await?;
+            }
             self.pause_consumer(is_paused);
             let check_at = self.failing_check.as_ref().map(|_| now + READ_BACKOFF);
             let idle_at = Some(active_at + IDLE_AFTER).filter(|time| *time > now);
@@ -242,13 +240,7 @@ impl<'a> Sink<'a> {
                 records = self.poll(wait) => records?,
                 _ = instance.wished(|new| new.stop.is_some() || new.target != wish.target) => Vec::new(),
             };
-            for (partition, reset) in self.consumer.take_resets() {
-                self.gaps.on_reset(&partition, &reset);
-                self.progress.on_reset(&partition, reset.to);
-                if reset.is_topic_recreated {
-                    self.unchecked.insert(partition);
-                }
-            }
+            self.take_consumer_events();
             let rebalances = self.consumer.take_rebalances();
             if !records.is_empty() || !rebalances.is_empty() {
                 active_at = Instant::now();
@@ -258,45 +250,50 @@ impl<'a> Sink<'a> {
         }
     }
 
-    /// Checks newly assigned partitions, and all of them after a long time without reading.
-    async fn check_gaps(&mut self, is_paused: bool) {
-        if is_paused || self.retry_at.is_some() {
-            self.blocked_since.get_or_insert_with(Instant::now);
-            return;
-        }
-        if self.blocked_since.take().is_some_and(|since| since.elapsed() > IDLE_AFTER) {
-            self.unchecked.extend(self.progress.partitions());
-        }
-        if !self.unchecked.is_empty() {
-            let positions = self.unchecked.iter().map(|partition| {
-                (
-                    partition.clone(),
-                    self.consumer.position(partition).filter(|_| self.progress.has_begun(partition)),
-                )
-            });
-            match Box::pin(self.gaps.check(positions.collect())).await {
-                Err(error) if error.is_retriable() => {
-                    let cause = format_args!("Could not read from Kafka: {error}");
-                    self.run.instance.health.retrying(&mut self.failing_check, cause);
-                    return;
-                }
-                // Some services that speak Kafka's protocol lack these requests, and the sink works without them.
-                Err(error) => self.context.health().warn(
-                    "worker.gaps",
-                    format_args!("Could not check whether the sink has missed records: {error}"),
-                ),
-                Ok(()) => {}
+    fn take_consumer_events(&mut self) {
+        for (partition, reset) in self.consumer.take_resets() {
+            self.gaps.on_reset(&partition, &reset);
+            self.progress.on_reset(&partition, reset.to);
+            if reset.is_topic_recreated {
+                self.unchecked.insert(partition, None);
             }
         }
-        let recreated = self.gaps.take_recreated();
-        for partition in std::mem::take(&mut self.opened) {
-            if recreated.contains(&*partition.topic) {
-                self.consumer.seek(&partition, 0);
-                self.progress.seek(&partition, 0);
+        for (partition, events) in self.consumer.take_log_events() {
+            self.gaps.on_log_events(partition, events);
+        }
+    }
+
+    async fn check_gaps(&mut self) -> Result<()> {
+        let instance = self.run.instance;
+        if self.gaps.is_compaction_check_due() {
+            instance.until_stop(Box::pin(self.gaps.check_compaction())).await;
+        }
+        if self.unchecked.is_empty() {
+            self.failing_check = None;
+            return Ok(());
+        }
+        match instance.until_stop(Box::pin(self.gaps.check(self.unchecked.clone()))).await {
+            None => {}
+            Some(Ok(None)) => self.unchecked.clear(),
+            Some(Ok(Some(partition))) => {
+                return Err(Error::failed(format_args!(
+                    "The topic of {partition} was recreated, but the sink has stored an offset of the old topic, and would \
+                     skip records. Stop the connector, reset its offsets, and resume it. If the topic was restored with \
+                     the same offsets, restart the task instead."
+                )).permanent());
+            }
+            Some(Err(error)) if error.is_retriable() => {
+                let cause = format_args!("Could not read from Kafka: {error}");
+                instance.health.retrying(&mut self.failing_check, cause);
+            }
+            // Some services that speak Kafka's protocol lack these requests, and the sink works without them.
+            Some(Err(error)) => {
+                let text = format_args!("Could not check whether the sink has missed records: {error}");
+                self.context.health().warn("worker.gaps", text);
+                self.unchecked.clear();
             }
         }
-        self.unchecked.clear();
-        self.failing_check = None;
+        Ok(())
     }
 
     async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>> {
@@ -323,10 +320,12 @@ impl<'a> Sink<'a> {
                 Rebalance::Assigned(partitions) if partitions.is_empty() => {}
                 Rebalance::Assigned(partitions) => {
                     self.progress.assign(&partitions);
-                    self.unchecked.extend(partitions.iter().cloned());
-                    self.opened.extend(partitions.iter().cloned());
                     self.task.open(&partitions).await?;
                     self.serve_requests().await?;
+                    for partition in partitions {
+                        let chosen = self.progress.start(&partition);
+                        self.unchecked.insert(partition, chosen);
+                    }
                 }
                 Rebalance::Revoked(partitions) => self.give_up_partitions(&partitions, true).await?,
                 Rebalance::Lost(partitions) => self.give_up_partitions(&partitions, false).await?,
@@ -342,7 +341,7 @@ impl<'a> Sink<'a> {
         let committed = if may_commit { self.commit(partitions, true).await } else { Ok(()) };
         self.progress.remove(partitions);
         self.drop_from_batch(|partition| partitions.contains(partition));
-        self.unchecked.retain(|partition| !partitions.contains(partition));
+        self.unchecked.retain(|partition, _| !partitions.contains(partition));
         self.paused.retain(|partition| !partitions.contains(partition));
         worse(committed, self.task.close(partitions).await)
     }
@@ -357,7 +356,8 @@ impl<'a> Sink<'a> {
             true => self.consumer.assignment().cloned().collect(),
             false => self
                 .paused_by_sink
-                .union(&self.unchecked)
+                .iter()
+                .chain(self.unchecked.keys())
                 .filter(|one| self.progress.has(one))
                 .cloned()
                 .collect(),

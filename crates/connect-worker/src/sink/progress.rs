@@ -32,9 +32,9 @@ impl Progress {
         self.0.contains_key(partition)
     }
 
-    /// Whether the task has read, committed or chosen an offset of the partition.
-    pub fn has_begun(&self, partition: &TopicPartition) -> bool {
-        self.0.get(partition).is_some_and(|state| state.rewind.is_some())
+    /// Where reading would start again. None until the task has read, committed or chosen an offset.
+    pub fn start(&self, partition: &TopicPartition) -> Option<i64> {
+        self.0.get(partition)?.rewind
     }
 
     pub fn partitions(&self) -> Vec<TopicPartition> {

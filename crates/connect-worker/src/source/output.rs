@@ -144,6 +144,9 @@ impl<'a> Output<'a> {
             self.last_topic = *self.topic_numbers.get(&record.topic)?;
         }
         let topic = &mut self.topics[self.last_topic];
+        if topic.uncompared.is_some() {
+            topic.compare(self.run, encoded.key.is_some() && record.partition.is_none());
+        }
         let partition =
             record.partition.unwrap_or_else(|| topic.choose_partition(encoded.key.as_deref(), &self.config));
         (partition < topic.partitions).then_some((self.last_topic, partition))

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use client::{Cluster, ErrorCode, Partitioning, ProducerConfig, partition_of_key};
 use tokio::time::Instant;
 
-use crate::Error;
 use crate::clients::with_retries;
+use crate::task::TaskRun;
+use crate::{Error, KnownTopic};
 
 /// Records without a key go to one partition until it has got this many bytes, as with Kafka's default `batch.size`.
 const STICKY_BYTES: usize = 16 << 10;
@@ -15,6 +16,8 @@ pub struct Topic {
     pub name: Arc<str>,
     pub partitions: i32,
     pub looked_up: Instant,
+    /// The result of the lookup, until `compare` takes it.
+    pub uncompared: Option<KnownTopic>,
     /// The partition of the next record without a key.
     current: i32,
     current_bytes: usize,
@@ -32,13 +35,13 @@ impl Topic {
             let count = topic.map_or(0, |topic| topic.partitions.len() as i32);
             let missing = || Some(format!("it has no partition {above}"));
             if count > above {
-                Ok(count)
+                Ok((count, topic.map(|topic| KnownTopic::new(&response, topic))))
             } else {
                 Err(client::Error::Broker(ErrorCode::UnknownTopicOrPartition, missing()))
             }
         };
-        let partitions = with_retries(cluster, &format!("find the topic {name}"), attempt).await;
-        let partitions = partitions.map_err(|error| {
+        let found = with_retries(cluster, &format!("find the topic {name}"), attempt).await;
+        let (partitions, uncompared) = found.map_err(|error| {
             Error::from(error).during(format_args!("Could not write to the topic '{name}'"))
         })?;
         let current = (crate::metrics::now_ms() % i64::from(partitions)) as i32;
@@ -46,10 +49,33 @@ impl Topic {
             name: Arc::clone(name),
             partitions,
             looked_up: Instant::now(),
+            uncompared,
             current,
             current_bytes: 0,
             batch_bytes: 0,
         })
+    }
+
+    /// Reports the changes of the topic that a sink cannot see if it starts later.
+    #[cold]
+    pub fn compare(&mut self, run: &TaskRun<'_>, is_placed_by_key: bool) {
+        let name = &self.name;
+        let Some(mut current) = self.uncompared.take() else { return };
+        if let Some(earlier) = run.earlier_topic(name, &current) {
+            current.since_ms = earlier.since_ms;
+            if current.replaces(&earlier) {
+                run.instance.health.of_run().report_gap(
+                    &format!("worker.recreated.{name}"),
+                    format_args!(
+                        "The topic {name} was deleted and recreated, so it lacks the source's earlier records. To send them \
+                         again, reset the source's offsets or take a snapshot."
+                    ),
+                );
+            } else if is_placed_by_key && current.partitions > earlier.partitions {
+                run.report_moved_keys(name, "more partitions");
+            }
+        }
+        run.remember(name, current);
     }
 
     #[inline]
