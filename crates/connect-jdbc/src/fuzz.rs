@@ -130,8 +130,13 @@ fn no_type_cell_or_value_makes_a_panic() {
     ];
     each_seed(5000, |random| {
         let (dialect, granularity) = (*pick(&DIALECTS, random), *pick(&granularities, random));
-        let rules =
-            Rules { dialect, calendar: calendar(random), numeric: NumericMapping::BestFit, granularity };
+        let rules = Rules {
+            money_scale: Default::default(),
+            dialect,
+            calendar: calendar(random),
+            numeric: NumericMapping::BestFit,
+            granularity,
+        };
         let columns = [Column::new(dialect, "c", &mutated(pick::<&str>(&types, random), random), true)];
         let text = mutated(pick::<&str>(if random.one_in(4) { STRANGE } else { &CELLS }, random), random);
         let cells = [

@@ -150,6 +150,14 @@ impl Ddl<'_> {
         }
         // Without a default, the old rows have no value even for a required field.
         let has_nulls = field.schema.default_value().is_none();
+        if !has_nulls && field.schema.is_optional() {
+            let place = format!("{}.{}", self.name, field.name);
+            let warning = format!(
+                "The existing rows get the default of the new column {place}. If the source added the column before \
+                 its default, they are null there. In that case, send them again, as with an incremental snapshot."
+            );
+            self.settings.health.warn(&format!("default of {place}"), warning);
+        }
         Ok(format!(
             "ALTER TABLE {} ADD {}{}",
             self.quoted(),

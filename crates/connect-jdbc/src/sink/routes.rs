@@ -20,6 +20,8 @@ pub struct Routes {
     sources: Names,
     /// The tables with several topics or sources, and two of those.
     shared: BTreeMap<String, String>,
+    /// Those of them with several topics.
+    unordered: BTreeMap<String, String>,
 }
 
 impl Routes {
@@ -63,9 +65,25 @@ impl Routes {
         )))
     }
 
+    /// A row that moves between two source tables, such as partitions, is a delete in one topic and an insert in another.
+    pub fn check_delete(&self, settings: &Settings, table: &TableName) {
+        if self.unordered.is_empty() {
+            return;
+        }
+        if let Some(feeders) = self.unordered.get(&self.identity(settings, table)) {
+            let warning = format!(
+                "The sink deletes rows from {table}, which has the rows of {feeders}. Topics have no common order, so a row \
+                 that moves between them with the same key can be lost. Let the source write them to one topic."
+            );
+            settings.health.warn(&format!("deletes of {table}"), warning);
+        }
+    }
+
     fn note_topic(&mut self, settings: &Settings, table: &str, topic: &str, original: &str) {
         if let Some(other) = self.topics.claim(table, original) {
-            self.shared.insert(table.to_owned(), format!("both the topics {other} and {original}"));
+            let feeders = format!("both the topics {other} and {original}");
+            self.unordered.insert(table.to_owned(), feeders.clone());
+            self.shared.insert(table.to_owned(), feeders);
         }
         // With a fixed name or a mapping, the user has chosen the table.
         let is_derived =

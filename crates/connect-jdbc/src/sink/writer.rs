@@ -119,6 +119,9 @@ impl Writer {
             // After an automatic restart the task might not know the table's other topics.
             checked.map_err(|error| if self.tolerates { error } else { error.permanent() })?;
         }
+        if event.action == Action::Delete {
+            self.settings.routes.borrow().check_delete(&self.settings, &plan.table);
+        }
         Ok(Some((event, plan)))
     }
 

@@ -138,6 +138,12 @@ impl Cursor {
         self.dialect == Dialect::Sqlite && !self.timestamps.is_empty()
     }
 
+    /// A timestamp column that is never null, so that those after it have no effect.
+    pub fn shadowing_column<'a>(&self, columns: &'a [Column]) -> Option<&'a Column> {
+        let (_, earlier) = self.timestamps.split_last()?;
+        earlier.iter().filter_map(|place| columns.get(*place)).find(|column| !column.is_nullable)
+    }
+
     pub fn incrementing_column<'a>(&self, columns: &'a [Column]) -> Option<&'a Column> {
         columns.get(self.incrementing?)
     }

@@ -162,6 +162,7 @@ impl Reader {
         out: &mut Vec<SourceRecord>,
     ) -> Result<Option<Round>> {
         self.set_zone(settings, connection).await?;
+        find_money_scale(settings, connection).await?;
         // SQLite tells only in its catalog which columns are required.
         let needs_columns = !settings.is_bulk() || connection.dialect() == Dialect::Sqlite;
         let known = if needs_columns { self.describe(settings, connection).await? } else { Vec::new() };
@@ -291,6 +292,14 @@ impl Reader {
             self.place = None;
             self.window = None;
         }
+        if let Some(column) = cursor.shadowing_column(columns) {
+            let warning = format!(
+                "The source uses the first timestamp column that is not null, which in {} is always {}. It misses \
+                 changes of the later ones. List the column of the last change first, or only that one.",
+                self.subject, column.name
+            );
+            self.health.warn(&format!("column order of {}", self.subject), warning);
+        }
         self.is_instant = cursor.is_instant;
         Ok(Some(cursor))
     }
@@ -388,4 +397,21 @@ fn adjust_nulls(settings: &Settings, columns: &mut [Column], known: &[Column]) {
         }
         Dialect::MySql => {}
     }
+}
+
+/// The text `1.234` can be a dinar with three decimals, or a thousand krónur.
+async fn find_money_scale(settings: &Settings, connection: &mut Connection) -> Result<()> {
+    if connection.dialect() != Dialect::Postgres || settings.rules.money_scale.get().is_some() {
+        return Ok(());
+    }
+    let zero = match connection.texts("SELECT '0'::money::numeric").await {
+        Err(error) if error.is_retriable() => return Err(error),
+        // Some compatible servers lack the type.
+        rows => rows.unwrap_or_default().concat().concat(),
+    };
+    settings
+        .rules
+        .money_scale
+        .get_or_init(|| zero.split_once('.').map_or(0, |(_, fraction)| fraction.len() as u32));
+    Ok(())
 }

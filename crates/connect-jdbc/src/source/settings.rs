@@ -28,6 +28,7 @@ impl Settings {
         let query = keys::text(config, "query.masked").or(keys::text(config, "query"));
         let address = Address::new(config, "connection.user")?;
         let rules = Rules {
+            money_scale: Default::default(),
             dialect: address.dialect(),
             calendar: keys::shared_calendar(config)?,
             numeric: numeric_mapping(config),

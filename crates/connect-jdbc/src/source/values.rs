@@ -42,6 +42,8 @@ pub enum Granularity {
 }
 
 pub struct Rules {
+    /// The fractional digits of `money` in the server's locale.
+    pub money_scale: std::sync::OnceLock<u32>,
     pub dialect: Dialect,
     pub calendar: Calendar,
     pub numeric: NumericMapping,
@@ -139,7 +141,9 @@ impl Rules {
             (Kind::Array(item), _, cell) => {
                 self.array(cell.as_str()?, item, schema.value_schema()?, on_loss)?
             }
-            (Kind::Money, _, cell) => float(&money(cell.as_str()?), on_loss)?,
+            (Kind::Money, _, cell) => {
+                float(&money(cell.as_str()?, self.money_scale.get().copied()), on_loss)?
+            }
             (Kind::Bits(_), Type::Int8, Cell::Bytes(bit)) => Value::Int8((bit.first()? & 1) as i8),
             (Kind::Decimal(_) | Kind::Integer { .. }, Type::Bytes, cell) => {
                 exact(cell, schema.scale().ok()?)?
@@ -292,11 +296,9 @@ fn float(text: &str, on_loss: &mut impl FnMut(Loss)) -> Option<Value> {
     Some(Value::Float64(number))
 }
 
-/// Reads `-$1,234.50` or `($1,234.50)`, with the separators of any locale that has two digits after the point.
-fn money(text: &str) -> String {
+/// Reads `-$1,234.50` or `($1,234.50)`, with the separators of any locale.
+fn money(text: &str, scale: Option<u32>) -> String {
     let digits: String = text.chars().filter(char::is_ascii_digit).collect();
-    let last_group =
-        text.rsplit_once(['.', ',']).map_or(0, |(_, end)| end.bytes().filter(u8::is_ascii_digit).count());
     let sign = if text.contains(['-', '(']) { "-" } else { "" };
-    format!("{sign}{digits}e-{}", if last_group == 2 { 2 } else { 0 })
+    format!("{sign}{digits}e-{}", scale.unwrap_or(2))
 }

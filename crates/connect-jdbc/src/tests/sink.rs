@@ -299,3 +299,28 @@ fn cut_nanoseconds_are_counted_and_sqlite_refuses_to_respell_a_key() -> Result<(
         Ok(())
     })
 }
+
+#[test]
+fn a_delete_among_several_topics_and_a_guessed_default_are_reported() -> Result<()> {
+    let config = [
+        ("collection.name.format", "t"),
+        ("schema.evolution", "basic"),
+        ("delete.enabled", "true"),
+        ("primary.key.mode", "record_key"),
+        ("primary.key.fields", "id"),
+    ];
+    run(async {
+        for (second, expected) in [
+            (change("a", "x", "d"), None),
+            (change("b", "x", "d"), Some("no common order")),
+            (record(2, Some("x")), Some("get the default")),
+        ] {
+            let file = File::new("");
+            let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&config)).await?;
+            sink.put([change("a", "x", "c").with_key(1), second.with_key(2)]).await?;
+            let warnings = sink.warnings().concat();
+            assert!(expected.map_or(warnings.is_empty(), |part| warnings.contains(part)), "{warnings}");
+        }
+        Ok(())
+    })
+}

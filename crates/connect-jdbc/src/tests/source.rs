@@ -249,3 +249,16 @@ fn only_changed_values_are_counted() -> Result<()> {
         Ok(())
     })
 }
+
+#[test]
+fn a_timestamp_column_that_hides_the_others_is_reported() -> Result<()> {
+    let file = File::new(&format!("{TABLE} ALTER TABLE t ADD updated TIMESTAMP"));
+    run(async {
+        for (columns, warns) in [("at,updated", true), ("updated,at", false)] {
+            let mut source = start(&file, "timestamp", &[("timestamp.column.name", columns)]).await?;
+            source.take(1).await?;
+            assert_eq!(source.warnings().concat().contains("is always at"), warns);
+        }
+        Ok(())
+    })
+}
