@@ -115,7 +115,7 @@ def changes(is_postgres):
         "again": ("alter table @ drop n; alter table @ add n int", "lack"),
         "rekeyed": (
             f"alter table @ drop {'constraint @_pkey' if is_postgres else 'primary key'}, add primary key (n)",
-            "lack",
+            "lack keep",
         ),
         "recreated": ("drop table @; create table @ (id int primary key)", "keep"),
         "swapped": (
@@ -251,3 +251,23 @@ def test_the_defaults_of_the_server_change_no_read(source):
     assert {(row["f"], row["at"], row["b"]) for row in rows} == {
         (0.123456789012, "2020-01-02T00:00:00.000000Z", "YWI=")
     }
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("source", ["postgres"], indirect=True)
+def test_a_table_that_is_published_again_and_a_truncated_partition_are_gaps(source):
+    tables = ["again", "part", "whole", "vacuumed"]
+    for table in tables:
+        source.sql(f"create table {table} (id int primary key) partition by list (id)")
+        for id in range(3):
+            source.sql(f"create table {table}{id} partition of {table} for values in ({id})")
+        source.sql(f"insert into {table} values (0), (1)")
+    publication = f"publication {source.config['publication.name']}"
+    source.sql(f"create {publication} for table signals, {', '.join(tables)} with (publish_via_partition_root)")
+    source.start({"snapshot.mode": "no_data"})
+    source.stop()
+    source.sql(f"alter {publication} drop table again; delete from again; alter {publication} add table again")
+    source.sql("truncate part0; insert into part values (0); truncate whole")
+    source.sql("vacuum full vacuumed1, vacuumed2")
+    source.resume()
+    until("the warnings", lambda: (source.named("lack"), source.named("keep")) == ({"again"}, {"part"}))

@@ -103,7 +103,13 @@ impl Chunks for ChunkQueries<'_> {
         let captured = self.captured(&query.table.id).await?;
         let (key, count) = (key_columns(&captured, query), captured.declared.columns.len());
         let items = [vec![select_list(&captured)], key_texts(&key)].concat().join(", ");
-        let sql = format!("SELECT {items} {} LIMIT {}", from(query, &key, "")?, query.limit);
+        // A query without a key is a sample, for which the binlog must not wait long.
+        let select = match (key.is_empty(), self.facts.is_mariadb) {
+            (false, _) => "SELECT",
+            (true, true) => "SET STATEMENT max_statement_time = 5 FOR SELECT",
+            (true, false) => "SELECT /*+ MAX_EXECUTION_TIME(5000) */",
+        };
+        let sql = format!("{select} {items} {} LIMIT {}", from(query, &key, "")?, query.limit);
         let rows = self.server.typed_rows(&sql).await?;
         let last_key = rows.last().map(|row| row.iter().skip(count).map(|value| text(Some(value))).collect());
         if self.settings.shared.read_only {

@@ -148,8 +148,14 @@ impl Server {
         let version: Vec<u32> = get("version").split('.').map_while(|part| part.parse().ok()).collect();
         let sql = "SELECT TIME_FORMAT(TIMEDIFF(CONVERT_TZ(NOW(), '+00:00', 'SYSTEM'), NOW()), '%H:%i')";
         let [offset] = self.row(sql).await?;
+        // Only this table has the ids of MariaDB's uca1400 collations.
+        let table = if is_mariadb && version >= vec![10, 10] {
+            "COLLATION_CHARACTER_SET_APPLICABILITY"
+        } else {
+            "COLLATIONS"
+        };
         let collations =
-            self.rows("SELECT ID, CHARACTER_SET_NAME FROM information_schema.COLLATIONS").await?;
+            self.rows(&format!("SELECT ID, CHARACTER_SET_NAME FROM information_schema.{table}")).await?;
         Ok(Facts {
             is_mariadb,
             identity: get(if is_mariadb { "server_id" } else { "server_uuid" }).to_owned(),

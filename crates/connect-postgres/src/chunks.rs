@@ -66,7 +66,7 @@ impl ChunkReader<'_> {
     /// A signal's condition is SQL from a table's row. It runs as one statement that cannot write.
     async fn read_only(&mut self, sql: &str) -> Result<Vec<Tuple>> {
         let connection = self.database.connection().await?;
-        connection.query("BEGIN READ ONLY").await?;
+        connection.query("BEGIN READ ONLY; SET LOCAL lock_timeout = '5s'").await?;
         let rows = connection.query_with(sql, &[]).await;
         connection.query("ROLLBACK").await?;
         Ok(rows?

@@ -12,10 +12,13 @@ use std::time::{Duration, Instant};
 use connect_api::{Health, JsonMap, Result};
 
 use super::filters;
+use super::shape::KEY_CHANGED;
 use crate::{ChunkQuery, Chunks, Row, Settings, TableDefinition, TableId};
 
 const FILTERS: &str = "barnabas.filters";
 const SHAPES: &str = "barnabas.shapes";
+/// Further tables with removed rows share one warning, because a job may drop a partition every day.
+const REMOVED_WARNINGS_MAX: usize = 20;
 const SAMPLE_ROWS: usize = 100;
 /// The time that the log has for the inserts before the status warns.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
@@ -83,14 +86,20 @@ impl Coverage {
                 "The topic of {table} may keep rows that the table no longer has: {cause}. The log has no deletes for \
                  them, so remove them in the consumers."
             );
-            self.settings.health().report_gap(&format!("removed rows of {table}"), message);
+            let health = self.settings.health();
+            let (_, keys) = health.warnings_with_gap_keys();
+            let has_space =
+                keys.iter().filter(|key| key.starts_with("removed rows")).count() < REMOVED_WARNINGS_MAX;
+            let key = if has_space { format!("removed rows of {table}") } else { "removed rows".to_owned() };
+            health.report_gap(&key, message);
         }
     }
 
     /// A snapshot that is not incremental will read all rows of these tables.
     pub fn on_snapshot<'a>(&mut self, tables: impl IntoIterator<Item = &'a TableId>) {
-        self.earlier_filters = None;
         for table in tables {
+            // A recovery of the schemas names no table, and must leave the additions to be found.
+            self.earlier_filters = None;
             self.clear(table);
         }
     }
@@ -148,7 +157,7 @@ impl Coverage {
                     self.samples.insert(table.clone(), rows);
                     self.unreported.insert(table.clone(), (cause, Instant::now() + GRACE_PERIOD));
                 }
-                Err(error) if error.is_retriable() => return Err(error),
+                // No retry, because the changes of all tables would wait for one that is locked.
                 Err(_) => self.report_missing(&table, &cause),
             }
             self.unsampled.remove(&table);
@@ -188,6 +197,10 @@ impl Coverage {
              that, so take an incremental snapshot of the table."
         );
         self.settings.health().report_gap(&warning_key(table), message);
+        // A snapshot clears the first warning, but does not delete the old keys.
+        if cause.starts_with(KEY_CHANGED) {
+            self.report_removed(table, KEY_CHANGED);
+        }
     }
 
     fn clear(&mut self, table: &TableId) {

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Settings, TableId};
 
+pub(super) const KEY_CHANGED: &str = "its key has changed, and the records with the old keys remain";
+
 /// The values that a column's type holds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum Capacity {
@@ -79,7 +81,7 @@ impl Shape {
         let key = self.record_key(table, settings);
         let mut causes = Vec::new();
         if key != old.record_key(table, settings) {
-            causes.push("its key has changed, and the records with the old keys remain".to_owned());
+            causes.push(KEY_CHANGED.to_owned());
         }
         for ColumnShape { id, name, capacity, is_filled } in &self.columns {
             let was_used = used_names.remove(name);

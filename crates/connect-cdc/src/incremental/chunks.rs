@@ -65,7 +65,14 @@ impl<'a> ChunkQuery<'a> {
             Chunk { rows, last_key }
         };
         if chunk.last_key.is_none() {
-            chunk.rows.extend(self.read_null_keys(database).await?);
+            match self.read_null_keys(database).await {
+                Ok(rows) => chunk.rows.extend(rows),
+                // These rows go out first. The next chunk is empty, and meets the error again.
+                Err(error) if !error.is_retriable() && !chunk.rows.is_empty() && self.until.is_some() => {
+                    chunk.last_key = self.until.map(<[String]>::to_vec)
+                }
+                Err(error) => return Err(error),
+            }
         }
         Ok(chunk)
     }

@@ -20,7 +20,9 @@ impl Table {
                 return (self.columns.len() + index, is_filled);
             };
             let old = &self.columns[origin];
-            let is_stricter = old.is_optional && !column.is_optional || !old.is_unsigned && column.is_unsigned;
+            let is_same_integer = old.kind == column.kind && matches!(old.kind, Kind::Integer(_));
+            let loses_range = old.is_unsigned != column.is_unsigned && (column.is_unsigned || is_same_integer);
+            let is_stricter = old.is_optional && !column.is_optional || loses_range;
             let redefines = |clause: &Alteration| matches!(clause, Alteration::ChangeColumn { old: name, .. } if old.is_named(name));
             (origin, is_stricter && !is_strict || column.is_generated && clauses.iter().any(redefines))
         });

@@ -45,6 +45,12 @@ impl Watch {
                 if let Some(cause) = missing_rows(database, table, state, last, &tables).await? {
                     coverage.report_missing(&table.id, &cause);
                 }
+                if let Some(old) = last.get(&table.id)
+                    && let Some(partition) = truncated_partition(database, old, state, &tables).await?
+                {
+                    coverage
+                        .report_removed(&table.id, &format!("the partition {} was truncated", partition.id));
+                }
             }
         }
         if self.last.as_ref() != Some(&states) {
@@ -65,6 +71,34 @@ fn report_removed(last: &States, states: &States, tables: &[Listed], coverage: &
         };
         coverage.report_removed(id, cause);
     }
+}
+
+/// Under the root's name, the log has no truncate of a single partition. The partition then has a new file, and no row
+/// from before that.
+async fn truncated_partition<'a>(
+    database: &mut Database,
+    old: &State,
+    state: &State,
+    tables: &'a [Listed],
+) -> Result<Option<&'a Listed>> {
+    let mut leaves = Vec::from_iter(
+        state.leaves.iter().filter_map(|(oid, leaf)| Some((*oid, old.leaves.get(oid)?, leaf))),
+    );
+    // A truncate of the root is in the log, and ALTER TABLE also rewrites all partitions.
+    if leaves.iter().all(|(_, old, leaf)| old.file != leaf.file) {
+        return Ok(None);
+    }
+    leaves.retain(|(_, old, leaf)| old.file != leaf.file && (old.has_rows || !leaf.has_statistics));
+    for (oid, ..) in leaves {
+        let Some(partition) = tables.iter().find(|table| table.oid == oid) else { continue };
+        let is_older = format!(
+            "age(own.xact) NOT BETWEEN 0 AND (SELECT age(xmin) FROM pg_catalog.pg_class WHERE oid = '{oid}')"
+        );
+        if has_row(database, partition, &is_older).await? != Some(true) {
+            return Ok(Some(partition));
+        }
+    }
+    Ok(None)
 }
 
 /// Why the table's topic lacks existing rows or their values, if it does.
@@ -88,6 +122,9 @@ async fn missing_rows(
     let mut cause = difference(old, state, &table.id, &database.setup.shared);
     if !old.is_published {
         cause = Some("the table was added to the publication".to_owned());
+    }
+    if !old.memberships.is_empty() && old.memberships.is_disjoint(&state.memberships) {
+        return Ok(Some("the table was published again, or with another filter".to_owned()));
     }
     // A dropped index leaves no row in the catalog that would tell its age.
     let has_lost_key = state.shape.key != old.shape.key && !old.shape.key.is_empty();

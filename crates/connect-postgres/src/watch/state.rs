@@ -7,6 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use connect_api::Result;
 use connect_cdc::{ColumnShape, Shape, TableId};
+use connect_db_connections::postgres::quote_literal;
 use flate2::Compression;
 use flate2::bufread::{DeflateDecoder, DeflateEncoder};
 use serde::{Deserialize, Serialize};
@@ -30,6 +31,10 @@ pub struct State {
     pub is_published: bool,
     /// The partitions at all levels.
     pub partitions: BTreeSet<u32>,
+    /// The partitions that hold rows, by oid.
+    pub leaves: BTreeMap<u32, Leaf>,
+    /// The oids of the catalog's rows that put the table into the publication. Adding it again makes a new row.
+    pub memberships: BTreeSet<u32>,
     pub shape: Shape,
     /// The columns that were added with a constant default, which the catalog holds for the older rows.
     pub fast_defaults: BTreeSet<usize>,
@@ -39,6 +44,16 @@ pub struct State {
     /// The columns that were last changed in the same transaction as the table.
     #[serde(skip)]
     pub altered: BTreeSet<usize>,
+}
+
+/// A partition that is not partitioned itself.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Leaf {
+    pub file: u32,
+    /// The statistics know of rows.
+    pub has_rows: bool,
+    /// `TRUNCATE` resets the statistics, whereas `VACUUM FULL` updates them.
+    pub has_statistics: bool,
 }
 
 /// `all` are the database's tables, captured or not.
@@ -52,10 +67,17 @@ pub async fn read(database: &mut Database, all: &[Listed]) -> Result<States> {
     let mut by_oid = read_columns(database, &tables).await?;
     let parents: BTreeMap<u32, u32> =
         all.iter().filter_map(|table| Some((table.oid, table.parent?))).collect();
+    let leaves = if via_root { read_leaves(database).await? } else { BTreeMap::new() };
+    let memberships = read_memberships(database).await?;
+    for (oid, state) in &mut by_oid {
+        let lineage = std::iter::successors(Some(oid), |oid| parents.get(*oid)).take(parents.len() + 1);
+        state.memberships = lineage.filter_map(|oid| memberships.get(oid)).flatten().copied().collect();
+    }
     for (partition, parent) in &parents {
         for ancestor in std::iter::successors(Some(parent), |oid| parents.get(*oid)).take(parents.len()) {
             if let Some(state) = by_oid.get_mut(ancestor) {
                 state.partitions.insert(*partition);
+                state.leaves.extend(leaves.get_key_value(partition));
             }
         }
     }
@@ -68,6 +90,37 @@ pub async fn read(database: &mut Database, all: &[Listed]) -> Result<States> {
         Some((table.id, state))
     };
     Ok(tables.into_iter().filter_map(entry).collect())
+}
+
+async fn read_leaves(database: &mut Database) -> Result<BTreeMap<u32, Leaf>> {
+    let sql = "SELECT oid, relfilenode, relpages > 0 OR pg_catalog.pg_stat_get_live_tuples(oid) > 0, reltuples >= 0 \
+               FROM pg_catalog.pg_class WHERE relispartition AND relkind = 'r'";
+    let mut leaves = BTreeMap::new();
+    for row in &query(database, sql).await? {
+        leaves.insert(
+            row.parse(0)?,
+            Leaf { file: row.parse(1)?, has_rows: is_true(row, 2), has_statistics: is_true(row, 3) },
+        );
+    }
+    Ok(leaves)
+}
+
+async fn read_memberships(database: &mut Database) -> Result<BTreeMap<u32, Vec<u32>>> {
+    let name = quote_literal(&database.setup.publication);
+    let publication = format!("(SELECT oid FROM pg_catalog.pg_publication WHERE pubname = {name})");
+    let mut sql =
+        format!("SELECT prrelid, oid FROM pg_catalog.pg_publication_rel WHERE prpubid = {publication}");
+    if database.connection().await?.server_version() >= 150_000 {
+        sql += &format!(
+            " UNION ALL SELECT c.oid, n.oid FROM pg_catalog.pg_publication_namespace n \
+             JOIN pg_catalog.pg_class c ON relnamespace = pnnspid AND relkind IN ('r', 'p') WHERE pnpubid = {publication}"
+        );
+    }
+    let mut memberships: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    for row in &query(database, &sql).await? {
+        memberships.entry(row.parse(0)?).or_default().push(row.parse(1)?);
+    }
+    Ok(memberships)
 }
 
 async fn read_columns(database: &mut Database, tables: &[Listed]) -> Result<BTreeMap<u32, State>> {
