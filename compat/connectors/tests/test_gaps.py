@@ -144,3 +144,17 @@ def test_a_source_reports_changes_of_its_topic(kafka, worker, name):
     kafka.delete(name)
     worker.resume(name)
     worker.warning(name, "recreated")
+
+
+@pytest.mark.full
+def test_a_gap_in_an_idle_topic_survives_a_prompt_shutdown(kafka, name, folder):
+    with Worker(folder / "worker", kafka, name) as worker:
+        sink = Sink(kafka, worker, name, folder)
+        worker.stop()
+        sink.expire_unread_records()
+        worker.properties["offset.flush.interval.ms"] = 60_000
+        worker.start()
+        until("the consumer's reset", lambda: "out of range" in worker.log())
+        worker.stop()
+        worker.start()
+        worker.warning(name, "up to 7 records")

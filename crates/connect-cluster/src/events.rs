@@ -20,6 +20,11 @@ pub fn on_event(shared: &Arc<Shared>, event: Event) {
     shared.update(|local| match event {
         Event::Connector { name, status } => local.on_status(Job::instance(&name), status),
         Event::Task { id, status } => local.on_status(Job::task(&id.connector, id.task), status),
+        Event::Ended { id, gaps } => {
+            if let Some(stopped) = local.stopped_gaps.get_mut(&Job::task(&id.connector, id.task)) {
+                *stopped = gaps;
+            }
+        }
         Event::Reconfigure { connector } => {
             if let Some(run) = local.runs.get_mut(&Job::instance(&connector)) {
                 run.publisher = Some(Publisher::start(Arc::clone(shared), connector));

@@ -114,6 +114,13 @@ pub enum Event {
         /// Its new state.
         status: Status,
     },
+    /// A task has stopped. It may have found gaps while it did so. Its `Unassigned` follows.
+    Ended {
+        /// The task.
+        id: TaskId,
+        /// All its gaps.
+        gaps: crate::HealthReport,
+    },
     /// A connector has started or resumed, or wants new tasks. The herder calls `Worker::task_configs`.
     Reconfigure {
         /// The name of the connector.

@@ -63,6 +63,8 @@ pub struct Instance {
     /// The trace of a permanent failure.
     pub permanent_failure: OnceLock<String>,
     pub health: HealthTracker,
+    /// The gaps at the time when the instance was told to stop.
+    pub gaps_before_stop: OnceLock<Vec<(String, String)>>,
     pub known_topics: Mutex<BTreeMap<String, KnownTopic>>,
     graceful_timeout: Duration,
     version: Option<String>,
@@ -96,6 +98,7 @@ impl Instance {
             meter: Meter::new(totals),
             forbids_restart: AtomicBool::new(false),
             permanent_failure: OnceLock::new(),
+            gaps_before_stop: OnceLock::new(),
             health: HealthTracker::new(Arc::clone(&log)),
             known_topics: Mutex::default(),
             graceful_timeout,
@@ -113,6 +116,15 @@ impl Instance {
         }
         lock(&self.used_topics).extend(memory.topics.keys().map(|topic| Arc::from(topic.as_str())));
         *lock(&self.known_topics) = memory.topics;
+    }
+
+    /// Takes over the gaps that the predecessor has found during its stop, which no operator can have seen.
+    pub fn inherit_late_gaps(&self, predecessor: &Instance) {
+        for gap in predecessor.health.report(State::Unassigned).gaps() {
+            if predecessor.gaps_before_stop.get().is_some_and(|seen| !seen.contains(&gap)) {
+                self.health.of_run().report_gap(&gap.0, gap.1);
+            }
+        }
     }
 
     pub fn wish(&self) -> Wish {

@@ -10,10 +10,10 @@ use std::sync::atomic::Ordering;
 use std::task::Poll;
 use std::time::{Duration, Instant};
 
-use crate::instance::Instance;
+use crate::instance::{Instance, Subject};
 use crate::metrics::now_ms;
 use crate::panics::Panic;
-use crate::{Error, State, threads};
+use crate::{Error, Event, State, threads};
 
 /// The delays before automatic restarts.
 #[derive(Clone, Copy, Debug)]
@@ -76,6 +76,7 @@ fn supervise(
         let outcome = unless_abandoned(instance, async {
             if let Some(predecessor) = predecessor.take() {
                 predecessor.released().await;
+                instance.inherit_late_gaps(&predecessor);
             }
             run(instance).await
         });
@@ -163,6 +164,12 @@ pub async fn release(instance: &Instance, limit: Duration) {
             "{} has not stopped within task.shutdown.graceful.timeout.ms. It can no longer write to Kafka or commit.",
             instance.subject
         );
+    }
+    if let Subject::Task(id) = &instance.subject {
+        instance.send(Event::Ended {
+            id: id.clone(),
+            gaps: instance.health.report(State::Unassigned).only_gaps(),
+        });
     }
     instance.report_status(State::Unassigned, None);
     instance.is_released.send_replace(true);

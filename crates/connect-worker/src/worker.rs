@@ -216,6 +216,7 @@ impl Worker {
     }
 
     fn begin_stop(&self, instance: &Arc<Instance>) {
+        instance.gaps_before_stop.get_or_init(|| instance.health.report(State::Unassigned).gaps());
         if !instance
             .wish
             .send_if_modified(|wish| wish.stop.is_none() && wish.stop.replace(Instant::now()).is_none())

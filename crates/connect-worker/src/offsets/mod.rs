@@ -17,6 +17,9 @@ pub use store::{WorkerOffsets, replace_private_file};
 use crate::config::ConnectorConfig;
 use crate::{ConnectorType, Error};
 
+/// Sources store notes beside their offsets, to detect gaps. Scripts expect only the members that Java's connectors have.
+const NOTE_PREFIX: &str = "barnabas.";
+
 /// One offset, as in Kafka's REST API.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ConnectorOffset {
@@ -33,12 +36,18 @@ pub async fn list(config: &ConnectorConfig) -> Result<Vec<ConnectorOffset>, Erro
     }
 }
 
-/// Sources store notes beside their offsets, to detect gaps. Scripts expect only the members that Java's connectors have.
+/// The members of an offset that users see.
+pub fn shown(mut offset: JsonMap) -> JsonMap {
+    offset.retain(|name, _| !name.starts_with(NOTE_PREFIX));
+    offset
+}
+
 fn without_notes(mut offsets: Vec<ConnectorOffset>) -> Vec<ConnectorOffset> {
-    let is_note = |name: &String| name.starts_with("barnabas.");
-    offsets.retain(|entry| !entry.partition.iter().flat_map(JsonMap::keys).any(is_note));
-    for offset in offsets.iter_mut().filter_map(|entry| entry.offset.as_mut()) {
-        offset.retain(|name, _| !is_note(name));
+    offsets.retain(|entry| {
+        !entry.partition.iter().flat_map(JsonMap::keys).any(|name| name.starts_with(NOTE_PREFIX))
+    });
+    for entry in &mut offsets {
+        entry.offset = entry.offset.take().map(shown);
     }
     offsets
 }

@@ -13,6 +13,7 @@ impl Sink<'_> {
     /// records to be put again, so it does not fail the task.
     pub(super) async fn commit(&mut self, partitions: &[TopicPartition], is_closing: bool) -> Result<()> {
         self.commit_at = after(self.run.settings.flush_interval);
+        self.is_commit_delayed = false;
         let mut positions = self.consumer.positions();
         positions.retain(|partition, _| partitions.contains(partition));
         // A commit of the offset from `auto.offset.reset` would hide that the group has lost its own.

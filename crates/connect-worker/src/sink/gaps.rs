@@ -77,7 +77,8 @@ impl<'a> Gaps<'a> {
                 format_args!(
                     "The sink has skipped up to {total} records of the topic {topic}, because records were deleted before \
                      it read them. The latest were the offsets {from} to {last} of {partition}. Send them again from \
-                     their source, and raise the topic's retention."
+                     their source, apply any missed deletes in the target, and raise the topic's retention. Then restart \
+                     the task to dismiss this warning."
                 ),
             );
         } else if to < from {

@@ -44,6 +44,8 @@ const WORK_ENDS: u32 = 85;
 const LEAVING_ENDS: u32 = 97;
 /// The delay before a failed read or check is repeated.
 const READ_BACKOFF: Duration = Duration::from_millis(500);
+/// The time in which the herder stores a new warning.
+const STATUS_DELAY: Duration = Duration::from_secs(3);
 /// The longest wait. It keeps instants from overflowing.
 const WAIT_MAX: Duration = Duration::from_secs(86_400);
 
@@ -72,6 +74,7 @@ struct Sink<'a> {
     /// Set while the consumer cannot read.
     failing_read: Option<RetriedStep>,
     commit_at: Instant,
+    is_commit_delayed: bool,
     paused_by_sink: BTreeSet<TopicPartition>,
     /// The partitions that are paused in the consumer.
     paused: BTreeSet<TopicPartition>,
@@ -188,6 +191,7 @@ impl<'a> Sink<'a> {
             failing_flush: None,
             failing_read: None,
             commit_at: after(run.settings.flush_interval),
+            is_commit_delayed: false,
             paused_by_sink: BTreeSet::new(),
             paused: BTreeSet::new(),
         })
@@ -226,9 +230,10 @@ impl<'a> Sink<'a> {
                 self.check_gaps().await?;
             }
             self.pause_consumer(is_paused);
-            let check_at = self.failing_check.as_ref().map(|_| now + READ_BACKOFF);
             let idle_at = Some(active_at + IDLE_AFTER).filter(|time| *time > now);
             self.consumer.set_idle(idle_at.is_none());
+            // A poll does not return for a gap, so it must be short when reading begins.
+            let check_at = (idle_at.is_some() || self.failing_check.is_some()).then_some(now + READ_BACKOFF);
             let times =
                 [self.retry_at, tick_at, Some(self.commit_at), idle_at, check_at].into_iter().flatten();
             let wait = times
@@ -253,6 +258,10 @@ impl<'a> Sink<'a> {
     fn take_consumer_events(&mut self) {
         for (partition, reset) in self.consumer.take_resets() {
             self.gaps.on_reset(&partition, &reset);
+            // Until the status topic has the gap, the run after a crash must be able to find it again.
+            if !std::mem::replace(&mut self.is_commit_delayed, true) {
+                self.commit_at = self.commit_at.max(after(STATUS_DELAY));
+            }
             self.progress.on_reset(&partition, reset.to);
             if reset.is_topic_recreated {
                 self.unchecked.insert(partition, None);

@@ -242,7 +242,7 @@ impl<'a> Source<'a> {
         let record = FailedRecord {
             topic: Some(tolerance.text(&record.topic)),
             source_partition: position.map(|position| position.partition.json().clone().into()),
-            source_offset: position.map(|position| position.offset.to_json().into()),
+            source_offset: position.map(|position| crate::offsets::shown(position.offset.to_json()).into()),
             key: content(&record.key),
             value: content(&record.value),
             ..Default::default()
