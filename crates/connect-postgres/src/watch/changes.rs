@@ -123,7 +123,10 @@ async fn missing_rows(
     if !old.is_published {
         cause = Some("the table was added to the publication".to_owned());
     }
-    if !old.memberships.is_empty() && old.memberships.is_disjoint(&state.memberships) {
+    if !old.memberships.is_empty()
+        && old.memberships.is_disjoint(&state.memberships)
+        && has_pages(database, state).await?
+    {
         return Ok(Some("the table was published again, or with another filter".to_owned()));
     }
     // A dropped index leaves no row in the catalog that would tell its age.
@@ -211,6 +214,16 @@ async fn has_rows_before_capture(database: &mut Database, table: &Listed) -> Res
         publication = quote_literal(&database.setup.publication),
     );
     Ok(has_row(database, table, &condition).await?.unwrap_or(false))
+}
+
+/// Whether the table has rows, or had some since the last vacuum.
+async fn has_pages(database: &mut Database, state: &State) -> Result<bool> {
+    let oids: Vec<String> = state.partitions.iter().chain([&state.oid]).map(u32::to_string).collect();
+    let sql = format!(
+        "SELECT FROM unnest('{{{}}}'::oid[]) id WHERE pg_catalog.pg_relation_size(id) > 0 LIMIT 1",
+        oids.join(",")
+    );
+    Ok(!query(database, &sql).await?.is_empty())
 }
 
 async fn has_row(database: &mut Database, table: &Listed, condition: &str) -> Result<Option<bool>> {
