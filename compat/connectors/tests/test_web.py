@@ -285,3 +285,15 @@ def test_the_sink_counts_times_that_lose_their_milliseconds(kafka, worker, name)
     with Mock() as mock:
         worker.put(name, SINK | {"topics": name, "http.api.url": mock.url})
         worker.warning(name, "request.body.format=json. Count so far: 1.")
+
+
+def test_an_error_with_the_status_200_is_not_the_end_of_the_data(kafka, worker, name):
+    bodies = [{"items": [1]}]
+    with Mock(lambda _: (200, bodies[-1], {})) as mock:
+        config = {"url": mock.url + "/?from=${offset}", "http.response.data.json.pointer": "/items"}
+        worker.put(name, POLL | JSON | config | {"topic.name.pattern": name})
+        kafka.records(name, 1)
+        bodies.append({"error": "expired token"})
+        worker.warning(name, "an error instead of records")
+        bodies.append({})
+        until("the warning to go", lambda: not worker.complaints(name))

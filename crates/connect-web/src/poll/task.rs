@@ -78,6 +78,13 @@ impl PollTask {
         let answer = answer?;
         polled.entity.retry.reset();
         polled.due = Instant::now() + self.interval;
+        let key = format!("error {}", polled.entity.partition);
+        if reports_error(&answer) && self.paging.lacks_data(&answer) {
+            let topic = &polled.entity.topic;
+            self.health.warn(&key, format_args!("The response for {topic} has an error instead of records."));
+        } else {
+            self.health.clear_warning(&key);
+        }
         // Many APIs leave out an empty list, so one answer with data shows that the pointer is right.
         if !polled.has_had_data && !answer.is_null() {
             let key = format!("pointer {}", polled.entity.partition);
@@ -109,6 +116,14 @@ impl PollTask {
         polled.place = next;
         Ok(records)
     }
+}
+
+/// Some APIs send an error with the status 200. These are the usual forms.
+fn reports_error(body: &Json) -> bool {
+    body["object"] == "error"
+        || body["error"].is_object()
+        || body["error"].as_str().is_some_and(|text| !text.is_empty())
+        || !body["errors"][0].is_null()
 }
 
 /// Sends the first request of the first entity. Returns the sentence for a connection test.
