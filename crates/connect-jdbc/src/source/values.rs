@@ -22,6 +22,8 @@ const SKIPPED_TIME: Loss =
 const ZERO_DATE: Loss = "Zero dates became null. To keep them, cast them to text in a query or a view.";
 const ROUNDED: Loss =
     "Numbers were rounded to 64-bit floats. Set numeric.mapping=none, or cast them to a decimal.";
+const CUT_FLOAT: Loss =
+    "SQLite's floats in a decimal column were rounded to 15 digits. To keep them, declare it as REAL.";
 const MISTYPED: Loss =
     "Values were changed, because they are not valid for their column's type. Correct the rows.";
 
@@ -146,6 +148,9 @@ impl Rules {
             }
             (Kind::Bits(_), Type::Int8, Cell::Bytes(bit)) => Value::Int8((bit.first()? & 1) as i8),
             (Kind::Decimal(_) | Kind::Integer { .. }, Type::Bytes, cell) => {
+                if matches!(cell, Cell::Real(number) if format!("{number:.14e}").parse() != Ok(number)) {
+                    on_loss(CUT_FLOAT);
+                }
                 exact(cell, schema.scale().ok()?)?
             }
             (_, Type::Bytes, cell) if self.dialect == Dialect::Postgres => {

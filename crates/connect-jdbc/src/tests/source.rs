@@ -262,3 +262,16 @@ fn a_timestamp_column_that_hides_the_others_is_reported() -> Result<()> {
         Ok(())
     })
 }
+
+#[test]
+fn a_float_that_a_decimal_column_rounds_is_counted() -> Result<()> {
+    let file = File::new(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, v DECIMAL(20, 2)); INSERT INTO t VALUES (1, 19.99), (2, 12345678901234.56)",
+    );
+    run(async {
+        let mut source = start(&file, "incrementing", &[]).await?;
+        source.take(2).await?;
+        assert!(source.warnings().concat().ends_with("Count so far: 1."), "{:?}", source.warnings());
+        Ok(())
+    })
+}
