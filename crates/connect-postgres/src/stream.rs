@@ -79,14 +79,18 @@ impl Stream {
         &mut self,
         feed: &mut Feed,
         database: &mut Database,
-        deadline: Instant,
+        mut deadline: Instant,
     ) -> Result<bool> {
-        if Instant::now() >= self.next_report {
+        let start = Instant::now();
+        if start >= self.next_report {
             self.report().await?;
             // The server may have no second connection to spare. An old timeline can only refuse a later start.
             if let Err(error) = self.follow_standby(feed).await {
                 tracing::debug!("Cannot ask the standby for its timeline: {error}");
             }
+            // A login that takes longer than the interval would otherwise leave no time to read.
+            deadline += start.elapsed();
+            self.next_report += start.elapsed();
         }
         while !feed.is_full() && Instant::now() < deadline {
             let has_work = !feed.emitter.is_empty() || self.until.is_none() && feed.emitter.wants_chunk();
