@@ -94,7 +94,7 @@ impl Writer {
             ledger.store(&mut self.connection, refused.iter().map(|(record, _)| *record)).await?;
         }
         if !refused.is_empty() {
-            // A user may mend the table before the next batch.
+            // A user may fix the table before the next batch.
             self.planner.forget();
         }
         refused.sort_by_key(|(record, _)| record.origin.offset);
