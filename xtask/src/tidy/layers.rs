@@ -136,6 +136,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
     ("cluster-jobs", &["balancer", "client", "health"]),
     ("schemas", &["patterns"]),
     ("schema-client", &["tls", "sasl", "schemas", "http-client"]),
+    ("record-files", &["client", "records", "schema-client", "text"]),
     (
         "gateway",
         &["tls", "sasl", "barnabas-http", "client", "barnabas-schema-client", "http-client", "schemas"],
@@ -148,6 +149,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
         "console",
         &[
             "health",
+            "record-files",
             "balancer",
             "cluster-jobs",
             "mirror",
@@ -242,6 +244,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
         "tools",
         &[
             "health",
+            "record-files",
             "cluster-jobs",
             "mirror",
             "mirror-rules",

@@ -1,0 +1,7 @@
+//! The format `dump`: one JSON object for each record, which an import turns into the same bytes again.
+//! `docs/guides/dump-fix-replay.md` describes the fields.
+
+mod fields;
+mod writer;
+
+pub use writer::{Record, Writer};
