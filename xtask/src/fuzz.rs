@@ -48,6 +48,7 @@ const TARGETS: &[(&str, Target<'static>, &str)] = &[
     ("streams-state", Test("state"), "model::"),
     ("streams-topology", Test("topology"), ""),
     ("console", Library, "fuzz::"),
+    ("record-view", Library, "fuzz"),
     ("rest", Library, "fuzz::"),
     ("connect-worker", Library, ""),
     ("connect", Library, "fuzz::"),

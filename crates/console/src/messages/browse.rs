@@ -28,6 +28,8 @@ const WINDOW_FETCHES_MAX: usize = 64;
 pub enum Direction {
     Forwards,
     Backwards,
+    /// Forwards, one partition after the other. Unlike a merge within `HELD_BYTES_MAX`, it visits each record once.
+    ByPartition,
 }
 
 struct Lane {
@@ -47,7 +49,7 @@ impl Lane {
     fn remaining(&self, direction: Direction) -> Range<i64> {
         match (self.found.front(), direction) {
             (None, _) => self.unread.clone(),
-            (Some(line), Direction::Forwards) => line.offset..self.unread.end,
+            (Some(line), Direction::Forwards | Direction::ByPartition) => line.offset..self.unread.end,
             (Some(line), Direction::Backwards) => self.unread.start..line.offset + 1,
         }
     }
@@ -55,8 +57,11 @@ impl Lane {
     /// The lane with the lowest rank goes next. A lane that has finished has none.
     fn rank(&self, direction: Direction) -> Option<i64> {
         let time = self.found.front().map(|line| line.timestamp).or(self.reached);
-        let rank =
-            time.map(|time| if direction == Direction::Forwards { time } else { time.saturating_neg() });
+        let rank = match direction {
+            Direction::Forwards => time,
+            Direction::Backwards => time.map(i64::saturating_neg),
+            Direction::ByPartition => None,
+        };
         (!self.remaining(direction).is_empty()).then_some(rank.unwrap_or(i64::MIN))
     }
 
@@ -74,6 +79,7 @@ pub struct Browse {
     /// The messages that the caller still wants.
     wanted: usize,
     held_bytes: usize,
+    undecoded: u64,
     progress: Progress,
 }
 
@@ -85,7 +91,7 @@ impl Browse {
         ranges: Vec<(i32, Range<i64>)>,
         limit: usize,
     ) -> Browse {
-        let window = (limit / ranges.len().max(1) + 2).min(1000) as i64;
+        let window = (limit / ranges.len().max(1)).saturating_add(2).min(1000) as i64;
         let lane = |(partition, unread)| Lane {
             partition,
             unread,
@@ -96,7 +102,7 @@ impl Browse {
         };
         let lanes = ranges.into_iter().map(lane).collect();
         let (selection, progress) = (Arc::new(selection), Progress::default());
-        Browse { source, selection, direction, lanes, wanted: limit, held_bytes: 0, progress }
+        Browse { source, selection, direction, lanes, wanted: limit, held_bytes: 0, undecoded: 0, progress }
     }
 
     /// Sends messages until the limit or the end of the ranges.
@@ -115,7 +121,7 @@ impl Browse {
             } else {
                 self.free_memory(&queue);
                 match direction {
-                    Direction::Forwards => self.scan_forwards(index).await?,
+                    Direction::Forwards | Direction::ByPartition => self.scan_forwards(index).await?,
                     Direction::Backwards => self.scan_backwards(index, sink).await?,
                 }
                 self.held_bytes +=
@@ -125,6 +131,9 @@ impl Browse {
             if sink.is_due() {
                 sink.progress(self.progress()).await;
             }
+        }
+        if let Some(summary) = self.selection.export.summary(self.undecoded) {
+            sink.event(&summary).await;
         }
         Ok(())
     }
@@ -136,7 +145,7 @@ impl Browse {
             let remaining = lane.remaining(self.direction);
             progress.remaining += (remaining.end - remaining.start).max(0);
             let position =
-                if self.direction == Direction::Forwards { remaining.start } else { remaining.end };
+                if self.direction == Direction::Backwards { remaining.end } else { remaining.start };
             progress.cursor.0.insert(lane.partition, position);
         }
         progress
@@ -165,6 +174,7 @@ impl Browse {
         let scan = Scan::new(lane.partition, lane.unread.clone(), Keep::First(count));
         let Some(scan) = self.step(index, scan).await? else { return Ok(()) };
         self.progress.records += scan.records;
+        self.undecoded += scan.undecoded;
         let lane = &mut self.lanes[index];
         lane.unread = scan.offsets;
         lane.reached = scan.times.map(|(_, last)| last).or(lane.reached);

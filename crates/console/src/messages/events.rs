@@ -4,7 +4,9 @@ use std::fmt;
 use std::str::FromStr;
 use std::time::Duration;
 
+use axum::body::Body;
 use bytes::Bytes;
+use futures_util::StreamExt;
 use gateway::ApiError;
 use serde::{Deserialize, Serialize, Serializer};
 use tokio::sync::mpsc;
@@ -32,8 +34,24 @@ pub enum Event {
     },
     Message(Box<Message>),
     Progress(Progress),
+    /// With `format=count`, just before `end`.
+    Count {
+        count: u64,
+        /// The most frequent first.
+        groups: Vec<Group>,
+        /// The records that were searched or grouped as bytes, because their schemas could not decode them.
+        undecoded: u64,
+    },
     End(Progress),
     Error(ApiError),
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = MessageGroup)]
+pub struct Group {
+    /// JSON as text, so that numbers keep all digits. A missing field is `null`.
+    pub value: String,
+    pub count: u64,
 }
 
 /// How far a reader has come.
@@ -97,9 +115,17 @@ pub enum Output {
     Ndjson,
     /// A file with one whole message in each row.
     Csv,
+    /// A file from which an import restores the exact records.
+    Dump,
+    /// Progress, and the number of matches.
+    Count,
 }
 
 impl Output {
+    pub fn is_file(self) -> bool {
+        !matches!(self, Output::Events | Output::Count)
+    }
+
     pub fn extent(self) -> Extent {
         if self == Output::Events { Extent::LIST } else { Extent::WHOLE }
     }
@@ -107,11 +133,11 @@ impl Output {
     pub fn message(self, message: Message) -> Vec<u8> {
         match self {
             Output::Events => json_line(&Event::Message(Box::new(message))),
-            Output::Ndjson => json_line(&message),
             Output::Csv => {
                 let (numbers, texts) = message.csv_cells();
                 csv_row(numbers.iter().map(i64::to_string).chain(texts.iter().map(|text| inert(text))))
             }
+            _ => json_line(&message),
         }
     }
 }
@@ -123,24 +149,50 @@ fn json_line(value: &impl Serialize) -> Vec<u8> {
     line
 }
 
-fn csv_row(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
+pub fn csv_row(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
     let mut writer = csv::WriterBuilder::new().terminator(csv::Terminator::CRLF).from_writer(Vec::new());
     writer.write_record(cells).ok().and_then(|()| writer.into_inner().ok()).unwrap_or_default()
+}
+
+/// The pieces of a body. An empty piece marks its end.
+pub type Pieces = mpsc::Sender<Result<Bytes, ApiError>>;
+
+/// A body that fails unless it gets its end, so that a reader that panics or is dropped leaves no complete transfer.
+pub fn body() -> (Pieces, Body) {
+    let (sender, mut receiver) = mpsc::channel::<Result<Bytes, ApiError>>(1);
+    let stream = futures_util::stream::poll_fn(move |context| {
+        receiver.poll_recv(context).map(|piece| match piece {
+            Some(Ok(bytes)) if bytes.is_empty() => None,
+            None => Some(Err(ApiError::new(500, "The reader has stopped."))),
+            piece => piece,
+        })
+    });
+    (sender, Body::from_stream(stream.fuse()))
+}
+
+/// Fails the transfer. A file also gets a last line, because a proxy or a pipe can hide that failure.
+pub async fn break_off(pieces: &Pieces, output: Output, error: ApiError) {
+    if output.is_file() {
+        let line = format!("ERROR: This file is incomplete. {}", inert(&error.message));
+        let line = if output == Output::Csv { csv_row([line]) } else { (line + "\n").into_bytes() };
+        let _ = pieces.send(Ok(line.into())).await;
+        // The server drops what it has not written when the body fails.
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+    }
+    let _ = pieces.send(Err(error)).await;
 }
 
 /// Collects lines into pieces of the body. Sending waits while the caller does not read.
 pub struct Sink {
     output: Output,
     piece: Vec<u8>,
-    pieces: mpsc::Sender<Result<Bytes, ApiError>>,
+    pieces: Pieces,
     reported: Instant,
 }
 
 impl Sink {
-    pub fn new(output: Output, pieces: mpsc::Sender<Result<Bytes, ApiError>>) -> Sink {
-        let head = || [Vec::from("\u{feff}"), csv_row(Message::CSV_COLUMNS)].concat();
-        let piece = if output == Output::Csv { head() } else { Vec::new() };
-        Sink { output, piece, pieces, reported: Instant::now() }
+    pub fn new(output: Output, head: Vec<u8>, pieces: Pieces) -> Sink {
+        Sink { output, piece: head, pieces, reported: Instant::now() }
     }
 
     pub async fn message(&mut self, line: &[u8]) {
@@ -160,29 +212,61 @@ impl Sink {
     }
 
     pub async fn event(&mut self, event: &Event) {
-        if self.output == Output::Events {
+        if !self.output.is_file() {
             self.piece.extend(json_line(event));
         }
         self.flush().await;
         self.reported = Instant::now();
     }
 
-    /// Ends the response. A file cannot hold an error, so its transfer breaks off.
+    /// Ends the response.
     pub async fn finish(mut self, outcome: Result<(), ApiError>, progress: Progress) {
         match outcome {
             Ok(()) => self.event(&Event::End(progress)).await,
-            Err(error) if self.output == Output::Events => {
+            Err(error) if !self.output.is_file() => {
                 self.progress(progress).await;
                 self.event(&Event::Error(error)).await;
             }
-            Err(error) => drop(self.pieces.send(Err(error)).await),
+            Err(error) => return break_off(&self.pieces, self.output, error).await,
         }
+        let _ = self.pieces.send(Ok(Bytes::new())).await;
     }
 
     async fn flush(&mut self) {
         if !self.piece.is_empty() {
             // A caller that has gone ends the reader's task, so a failure needs no handling here.
             let _ = self.pieces.send(Ok(std::mem::take(&mut self.piece).into())).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn only_a_finished_file_is_a_complete_transfer() {
+        for (outcome, expected) in [
+            (Some(Ok(())), "a\n"),
+            (Some(Err(ApiError::new(503, "Down."))), "a\nERROR: This file is incomplete. Down.\n<failed>"),
+            (None, "a\n<failed>"),
+        ] {
+            let (pieces, body) = body();
+            tokio::spawn(async move {
+                let mut sink = Sink::new(Output::Dump, b"a\n".into(), pieces);
+                sink.flush().await;
+                if let Some(outcome) = outcome {
+                    sink.finish(outcome, Progress::default()).await;
+                }
+            });
+            let mut stream = body.into_data_stream();
+            let mut received = String::new();
+            while !received.ends_with("<failed>")
+                && let Some(piece) = stream.next().await
+            {
+                received += piece.as_ref().map_or("<failed>", |bytes| str::from_utf8(bytes).unwrap());
+            }
+            assert_eq!(received, expected);
         }
     }
 }

@@ -1,16 +1,16 @@
-//! Seeded tests of the walk through batches, the decoders, the filters and the parsers of requests.
+//! Seeded tests of the walk through batches, the filters and the parsers of requests.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
 
 use platform::Random;
+use record_view::{Conditions, Decoder, Filter, Matching};
 use records::{BatchBuilder, BatchOptions, Codec, Compression, RecordHeader};
 use serde_json::json;
 
-use super::decode::{Decoder, Format, Place};
 use super::draft::Draft;
 use super::events::{Cursor, Output};
-use super::filter::{Conditions, Filter, Matching};
+use super::export::Export;
 use super::scan::{Keep, Scan, Selection};
 use super::walk::{Entry, Fetched, Walk};
 use super::workers::Caller;
@@ -18,20 +18,10 @@ use testkit::fuzzing::{STRANGE, each_seed, mutate, peak_of, pick, random_bytes};
 
 const NO_HURRY: Duration = Duration::from_secs(3600);
 
-const FORMATS: [Format; 14] = {
-    use Format::*;
-    [
-        Auto, Text, Json, Hex, Msgpack, Int16, Int32, Int64, Float32, Float64, Internal, Avro, Protobuf,
-        JsonSchema,
-    ]
-};
 const TOPICS: [&str; 4] = ["t", "__consumer_offsets", "__transaction_state", "__share_group_state"];
-const SAMPLES: [&[u8]; 6] = [
+const SAMPLES: [&[u8]; 3] = [
     br#"{"a": [1, {"b": "\u4f60\ud83d\ude00"}], "c": 1e999}"#,
-    b"\x83\xa1a\x92\x01\xcb\x40\x04\0\0\0\0\0\0\x01\xc4\x01\xff\xa1c\xdc\0\x01\xd4\x01\x02",
     b"\0\x01\0\x01g\0\x01t\0\0\0\x02",
-    b"\0\x03\0\0\0\0\0\0\0\x07\xff\xff\xff\xff\0\0\0\0\0\0\0\0\0\x01",
-    b"\0\0\0\x02tx",
     b"\xff\xfek\0:\0v\0\r\0\n\0",
 ];
 
@@ -55,32 +45,14 @@ fn fetched(bytes: Vec<u8>) -> Fetched {
 }
 
 fn selection(topic: &str, conditions: &Conditions<'_>) -> Option<Selection> {
-    let decoder = Decoder::new(topic, Format::Auto, Format::Auto, Default::default());
-    Some(Selection { filter: Filter::new(conditions).ok()?, decoder, output: Output::Events })
-}
-
-#[test]
-fn any_bytes_decode_and_a_cut_text_is_the_start_of_the_whole() {
-    each_seed(2000, |random| {
-        let (key, bytes) = (sample(random), sample(random));
-        let decoder = Decoder::new(
-            pick::<&str>(&TOPICS, random),
-            *pick(&FORMATS, random),
-            *pick(&FORMATS, random),
-            Default::default(),
-        );
-        let id = random.one_in(4).then_some(&key[..]);
-        let place = *pick(&[Place::Key { id }, Place::Value { key: &key, id }, Place::Header], random);
-        let (whole, peak) = peak_of(|| decoder.decode(&bytes, place, usize::MAX));
-        assert!(peak < 64 << 10, "{peak}");
-        if matches!(whole.format, Format::Json | Format::Msgpack | Format::Internal) {
-            serde_json::from_str::<serde::de::IgnoredAny>(&whole.text).unwrap();
-        }
-        let size = random.below(30) as usize;
-        let cut = decoder.decode(&bytes, place, size);
-        assert_eq!((cut.format, cut.text.len() > size), (whole.format, whole.text.len() > size));
-        assert!(cut.text.bytes().take(size).eq(whole.text.bytes().take(size)));
-    });
+    let decoder = Decoder::new(topic, Default::default(), Default::default());
+    Some(Selection {
+        filter: Filter::new(conditions).ok()?,
+        decoder,
+        output: Output::Events,
+        export: Export::Messages,
+        is_complete: false,
+    })
 }
 
 #[test]
@@ -173,7 +145,7 @@ fn a_scan_stops_inside_a_batch_when_its_time_is_over_or_its_caller_has_gone() {
 #[test]
 fn drafts_and_cursors_are_read_or_refused() {
     each_seed(500, |random| {
-        let hex = super::decode::hex(&sample(random), usize::MAX);
+        let hex = record_view::hex(&sample(random), usize::MAX);
         let separator = pick(STRANGE, random);
         let draft =
             json!({ "value": hex, "value_encoding": "hex", "each_line": true, "key_separator": separator });

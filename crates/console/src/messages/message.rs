@@ -1,14 +1,25 @@
 //! A record as the API shows it: cut for lists, whole on demand, or as a row of a file.
 
+use std::time::Duration;
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use gateway::Access;
+use record_view::{Decoder, Format, Formats, MessageSchema, Place, Schemas};
 use records::{Record, TimestampType};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::decode::{Decoder, Format, Place};
 use super::walk::{Entry, Found};
-use super::with_schema::MessageSchema;
+
+/// A reader waits this long for a schema, and then shows the bytes.
+const SCHEMA_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// A decoder that asks the registry as the caller. It may block, and runs on a worker thread.
+pub fn decoder(access: &Access, topic: &str, formats: Formats, is_readable: bool) -> Decoder {
+    let registry = access.registry().map(|registry| registry.with_time(SCHEMA_TIMEOUT));
+    Decoder::new(topic, formats, Schemas::new(registry, is_readable))
+}
 
 /// How much of a record is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,6 +86,9 @@ pub struct Content {
     /// The schema that the bytes or a header name.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub schema: Option<MessageSchema>,
+    /// Set if the bytes can be both a number and a value with a schema. It says how to choose.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
 }
 
 impl Message {
@@ -109,7 +123,7 @@ impl Message {
             is_cut |= content.is_cut;
             Some(content)
         };
-        let [of_key, of_value] = Place::of(record);
+        let [of_key, of_value] = record_view::Record::of_batch(self.partition, record).places();
         self.key = content(record.key, of_key, extent.key_bytes);
         self.value = content(record.value, of_value, extent.value_bytes);
         let mut has_cut_name = false;
@@ -150,6 +164,7 @@ impl Content {
             is_fallback: decoded.is_fallback,
             base64: needs_bytes.then(|| BASE64_STANDARD.encode(bytes)),
             schema: decoded.schema,
+            doubt: decoded.doubt,
         }
     }
 }

@@ -1,22 +1,17 @@
 //! The messages of a topic: lists, searches and the live view, one whole message, and sending.
 //!
 //! `read` takes a request and starts a reader, `browse` or `live`. A reader gets batches from `source`. `scan` walks
-//! through them on a worker thread (`walk`), selects records (`filter`) and turns them into text (`decode`, `message`).
-//! `events` writes the response. `with_schema` asks the schema registry.
+//! through them on a worker thread (`walk`), selects records with the crate `record-view`, and turns them into lines
+//! (`message`, `export`). `events` writes the response.
 
 mod browse;
-mod decode;
 mod draft;
-mod envelope;
 mod events;
-mod expression;
-mod filter;
+mod export;
 #[cfg(test)]
 mod fuzz;
-mod json_field;
 mod live;
 mod message;
-mod message_pack;
 mod produce;
 mod read;
 mod scan;

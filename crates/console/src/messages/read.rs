@@ -8,20 +8,21 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use client::{EARLIEST, LATEST, TopicMetadata, boxed};
 use gateway::{Access, ApiError, Params};
+use record_view::{Conditions, Filter, Format, Formats, Matching};
 use serde::Deserialize;
-use tokio::sync::mpsc;
 use utoipa::{IntoParams, ToSchema};
 
 use super::browse::{Browse, Direction};
-use super::decode::{Decoder, Format};
-use super::events::{Cursor, Event, Output, Progress, Sink};
-use super::filter::{Conditions, Filter, Matching};
+use super::events::{self, Cursor, Event, Output, Progress, Sink};
+use super::export::Export;
 use super::live::Live;
+use super::message::decoder;
 use super::scan::Selection;
 use super::source::{Source, check_partition};
-use super::with_schema::Schemas;
 
 const LIMIT: usize = 50;
+/// On a file that a limit may have cut.
+const LIMIT_HEADER: &str = "barnabas-limited-to";
 const READERS_MAX: usize = 64;
 
 /// Where a reader starts. `end` reads backwards, and all others forwards.
@@ -53,8 +54,10 @@ pub struct ReadQuery {
     partitions: Option<String>,
     /// The most messages: 50 unless given. A live reader has no limit.
     limit: Option<usize>,
-    /// Leaves out the records of open and aborted transactions.
-    committed: bool,
+    /// Gives all matches, one partition after the other and oldest first, or else fails. `dump` and `count` always do.
+    all: bool,
+    /// Leaves out the records of open and aborted transactions. Only a dump does so by default.
+    committed: Option<bool>,
     /// A condition on key, value or headers.
     search: String,
     /// A condition on the key.
@@ -74,13 +77,23 @@ pub struct ReadQuery {
     key_format: Format,
     #[param(inline)]
     value_format: Format,
+    /// The encoding of text without a schema, such as `gbk`. UTF-8 unless given.
+    encoding: String,
     /// Shows decimals, dates and the other logical types of a schema as people write them.
     readable: bool,
     #[param(inline)]
     format: Output,
+    /// The fields that `csv` and `ndjson` give in place of the value and the headers, one in each line.
+    columns: String,
+    /// The field by which `count` groups, or `_key` or `_partition`.
+    group_by: String,
 }
 
 impl ReadQuery {
+    fn is_complete(&self) -> bool {
+        self.all || matches!(self.format, Output::Dump | Output::Count)
+    }
+
     fn start(&self) -> Result<Start, ApiError> {
         let implied = self.offset.map(|_| Start::Offset).or(self.time.map(|_| Start::Time));
         let start = self.from.or(implied).unwrap_or(Start::End);
@@ -96,6 +109,11 @@ impl ReadQuery {
         if start == Start::Live && (self.limit.is_some() || self.format != Output::Events) {
             return Err(ApiError::bad_request("from=live takes no `limit` and no `format`."));
         }
+        if self.is_complete() && (self.limit.is_some() || start == Start::Live) {
+            return Err(ApiError::bad_request(
+                "all=true, format=dump and format=count take no `limit` and no from=live.",
+            ));
+        }
         if self.limit == Some(0) {
             Err(ApiError::bad_request("`limit` must be 1 or more."))
         } else {
@@ -103,7 +121,7 @@ impl ReadQuery {
         }
     }
 
-    fn selection(&self, access: &Access, topic: &str) -> Result<Selection, ApiError> {
+    fn selection(&self, access: &Access, topic: &str) -> Result<Selection, String> {
         let ReadQuery { search, key, value, header, field, filter, matching, .. } = self;
         let filter = Filter::new(&Conditions {
             anywhere: search,
@@ -114,14 +132,13 @@ impl ReadQuery {
             expression: filter,
             matching: *matching,
         })?;
+        let encoding = record_view::encoding(&self.encoding)?;
+        let formats = Formats { key: self.key_format, value: self.value_format, encoding };
         Ok(Selection {
             filter,
-            decoder: Decoder::new(
-                topic,
-                self.key_format,
-                self.value_format,
-                Schemas::new(access, topic, self.readable),
-            ),
+            decoder: decoder(access, topic, formats, self.readable),
+            export: Export::new(self.format, &self.columns, &self.group_by)?,
+            is_complete: self.is_complete(),
             output: self.format,
         })
     }
@@ -190,7 +207,7 @@ impl Reader {
     }
 }
 
-/// Lists, searches or follows the messages of a topic.
+/// Lists, searches, counts, exports or follows the messages of a topic.
 ///
 /// The response has one event in each line. Closing the connection stops the reader.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/topics/{topic}/messages", params(ReadQuery),
@@ -203,44 +220,65 @@ pub async fn read_messages(
     let (_, name) = path;
     let busy = || ApiError::new(429, "Too many lists of messages are open. Close a live view or a search.");
     let seat = access.seat::<Reader>(READERS_MAX).ok_or_else(busy)?;
-    let (start, selection) = (query.start()?, query.selection(&access, &name)?);
+    let start = query.start()?;
+    let selection = query.selection(&access, &name).map_err(ApiError::bad_request)?;
+    let output = query.format;
     let cursor = query.cursor.as_deref().filter(|text| !text.is_empty()).map(str::parse).transpose()?;
-    let source = Source::open(&access, &name, query.committed).await?;
+    // An import would turn aborted records into valid ones.
+    let is_committed = query.committed.unwrap_or(output == Output::Dump);
+    let source = Source::open(&access, &name, is_committed).await?;
     let topic = source.describe().await?;
     let mut partitions = query.partitions(&topic, cursor.as_ref())?;
     let follows_all = query.partitions.is_none() && partitions.len() == topic.partitions.len();
     let leaderless: Vec<i32> =
         topic.partitions.iter().filter(|one| one.leader.is_none()).map(|one| one.partition).collect();
-    let unavailable =
+    let unavailable: Vec<i32> =
         partitions.extract_if(.., |partition| leaderless.binary_search(partition).is_ok()).collect();
+    if query.is_complete()
+        && let Some(partition) = unavailable.first()
+    {
+        let text = format!(
+            "Partition {partition} has no leader, so messages would be missing. Choose other partitions, or try again later."
+        );
+        return Err(ApiError::new(503, text));
+    }
     let ranges = query.ranges(&source, &partitions, cursor).await?;
     if let Some((partition, range)) = ranges.first() {
         source.check_right(*partition, range.end).await?;
     }
+    let (sender, body) = events::body();
+    let sink = Sink::new(output, selection.export.head(output), sender.clone());
+    let mut response = response(&topic.name, output, body);
     let reader = if start == Start::Live {
         let positions = ranges.into_iter().map(|(partition, range)| (partition, range.start)).collect();
         Reader::Live(Live::new(source, selection, positions, follows_all))
+    } else if query.is_complete() {
+        Reader::Browse(Browse::new(source, selection, Direction::ByPartition, ranges, usize::MAX))
     } else {
+        let limit = query.limit.unwrap_or(LIMIT);
+        let offsets: u64 = ranges.iter().map(|(_, range)| range.end.abs_diff(range.start)).sum();
+        if output.is_file() && offsets > limit as u64 {
+            response.headers_mut().insert(LIMIT_HEADER, limit.into());
+        }
         let direction = if start == Start::End { Direction::Backwards } else { Direction::Forwards };
-        Reader::Browse(Browse::new(source, selection, direction, ranges, query.limit.unwrap_or(LIMIT)))
+        Reader::Browse(Browse::new(source, selection, direction, ranges, limit))
     };
-    let (sender, mut pieces) = mpsc::channel(1);
-    let running = reader.run(Sink::new(query.format, sender.clone()), topic.partitions.len(), unavailable);
+    let running = reader.run(sink, topic.partitions.len(), unavailable);
     tokio::spawn(boxed(async move {
         tokio::select! {
             () = running => {}
-            error = access.revoked() => drop(sender.send(Err(error)).await),
+            error = access.revoked() => events::break_off(&sender, output, error).await,
             () = sender.closed() => {}
         }
         drop(seat);
     }));
-    let body = Body::from_stream(futures_util::stream::poll_fn(move |context| pieces.poll_recv(context)));
-    Ok(response(&topic.name, query.format, body))
+    Ok(response)
 }
 
 fn response(topic: &str, output: Output, body: Body) -> Response {
     let (content_type, disposition) = match output {
-        Output::Events => ("application/x-ndjson", "inline".to_owned()),
+        Output::Dump => ("application/x-ndjson", format!("attachment; filename=\"{topic}.dump.jsonl\"")),
+        Output::Events | Output::Count => ("application/x-ndjson", "inline".to_owned()),
         Output::Ndjson => ("application/x-ndjson", format!("attachment; filename=\"{topic}.ndjson\"")),
         Output::Csv => ("text/csv; charset=utf-8", format!("attachment; filename=\"{topic}.csv\"")),
     };

@@ -8,11 +8,10 @@ use std::time::{Duration, Instant};
 
 use gateway::ApiError;
 use protocol::ErrorCode;
+use record_view::{Decoder, Filter, Notice, Record};
 
-use super::decode::Decoder;
 use super::events::Output;
-use super::filter::Filter;
-use super::message::Message;
+use super::export::Export;
 use super::walk::{Entry, Fetched, Found, Walk};
 use super::workers::{Caller, on_worker};
 
@@ -32,6 +31,9 @@ pub struct Selection {
     pub filter: Filter,
     pub decoder: Decoder,
     pub output: Output,
+    pub export: Export,
+    /// Whether the caller wants all matches, and an error where some could be missing.
+    pub is_complete: bool,
 }
 
 /// A selected message.
@@ -69,6 +71,9 @@ pub struct Scan {
     pub record_bytes: usize,
     /// The timestamps of the first and the last of those records.
     pub times: Option<(i64, i64)>,
+    /// The records of a complete selection that their schemas could not decode.
+    pub undecoded: u64,
+    failure: Option<ApiError>,
 }
 
 impl Scan {
@@ -85,6 +90,8 @@ impl Scan {
             records: 0,
             record_bytes: 0,
             times: None,
+            undecoded: 0,
+            failure: None,
         }
     }
 
@@ -93,7 +100,11 @@ impl Scan {
         let (selection, start) = (Arc::clone(selection), self.offsets.start);
         let scan = on_worker(move |caller| {
             self.walk(&fetched, &selection, caller, STEP_TIME);
-            selection.filter.check().map(|()| self)
+            selection.filter.check().map_err(ApiError::bad_request)?;
+            match self.failure.take() {
+                Some(error) => Err(error),
+                None => Ok(self),
+            }
         });
         let scan = scan.await??;
         if scan.offsets.start == start {
@@ -127,16 +138,41 @@ impl Scan {
         self.bytes += walk.bytes;
     }
 
+    fn line(&mut self, found: &Found<'_>, selection: &Selection) -> Result<Option<Vec<u8>>, ApiError> {
+        let Selection { filter, decoder, output, export, is_complete } = selection;
+        let is_selected = match &found.entry {
+            Entry::Record(record) => filter.selects(&Record::of_batch(self.partition, record), decoder),
+            _ => true,
+        };
+        let line = if is_selected { export.line(self.partition, found, decoder, *output)? } else { None };
+        // Whole records keep their bytes without a schema. Conditions and fields would silently find nothing.
+        let needs_schemas = !filter.selects_all() || matches!(export, Export::Columns(_) | Export::Counts(_));
+        if *is_complete && needs_schemas {
+            let mut is_undecoded = false;
+            for notice in decoder.take_notices() {
+                match notice {
+                    Notice::RegistryFailure(error) => return Err(error.into()),
+                    Notice::Doubt(_) => {}
+                    _ => is_undecoded = true,
+                }
+            }
+            self.undecoded += u64::from(is_undecoded);
+        }
+        Ok(line)
+    }
+
     fn visit(&mut self, found: &Found<'_>, selection: &Selection) -> ControlFlow<()> {
         self.records += 1;
         self.record_bytes += found.entry.size();
         self.times = Some((self.times.map_or(found.timestamp, |(first, _)| first), found.timestamp));
-        if matches!(&found.entry, Entry::Record(record) if !selection.filter.selects(record, &selection.decoder))
-        {
-            return ControlFlow::Continue(());
-        }
-        let message = Message::new(self.partition, found, &selection.decoder, selection.output.extent());
-        let bytes = selection.output.message(message);
+        let bytes = match self.line(found, selection) {
+            Ok(Some(bytes)) => bytes,
+            Ok(None) => return ControlFlow::Continue(()),
+            Err(error) => {
+                self.failure = Some(error);
+                return ControlFlow::Break(());
+            }
+        };
         self.line_bytes += bytes.capacity();
         self.lines.push_back(Line { offset: found.offset, timestamp: found.timestamp, bytes });
         match self.keep {

@@ -9,17 +9,16 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use client::{Header, LATEST, ProducerRecord};
 use gateway::{Access, ApiError, Body, Params};
+use record_view::{Format, Formats};
 use records::{Record, RecordHeader};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
-use super::decode::{Decoder, Format};
-use super::message::{Extent, Message};
+use super::message::{Extent, Message, decoder};
 use super::produce::{Sent, send};
 use super::scan::WHOLE_RECORD_BYTES_MAX;
 use super::source::{Source, check_partition};
 use super::walk::{Entry, Found, Walk};
-use super::with_schema::Schemas;
 use super::workers::on_worker;
 
 #[derive(Deserialize, IntoParams)]
@@ -55,6 +54,8 @@ pub struct MessageQuery {
     key_format: Format,
     #[param(inline)]
     value_format: Format,
+    /// The encoding of text without a schema, such as `gbk`. UTF-8 unless given.
+    encoding: String,
     /// Shows decimals, dates and the other logical types of a schema as people write them.
     readable: bool,
     /// Gives the exact bytes of this part as a file.
@@ -114,7 +115,7 @@ impl Address {
     }
 }
 
-fn record<'a>(found: &Found<'a>) -> Result<Record<'a>, ApiError> {
+pub fn record<'a>(found: &Found<'a>) -> Result<Record<'a>, ApiError> {
     match &found.entry {
         Entry::Record(record) => Ok(*record),
         Entry::TooLarge(size) => {
@@ -135,12 +136,9 @@ pub async fn get_message(
     let address = Address::new(path)?;
     let Address { ref topic, partition, offset } = address;
     let Some(part) = query.bytes else {
-        let decoder = Decoder::new(
-            topic,
-            query.key_format,
-            query.value_format,
-            Schemas::new(&access, topic, query.readable),
-        );
+        let encoding = record_view::encoding(&query.encoding).map_err(ApiError::bad_request)?;
+        let formats = Formats { key: query.key_format, value: query.value_format, encoding };
+        let decoder = decoder(&access, topic, formats, query.readable);
         let json = move |found: &Found<'_>| {
             Ok(Json(Message::new(partition, found, &decoder, Extent::WHOLE)).into_response())
         };

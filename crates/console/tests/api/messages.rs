@@ -1,6 +1,7 @@
 //! Messages, access and metadata, and what their tests share.
 
 mod access;
+mod export;
 mod live;
 mod produce;
 mod read;

@@ -123,4 +123,6 @@ fn messages_are_encoded_decoded_and_searched_and_stay_visible_without_the_regist
         messages.len() == 7
             && messages[2]["value"]["schema"]["problem"].as_str().unwrap().contains("in time")
     );
+    let count = site.get("/topics/t/messages?format=count&filter=cents").text;
+    assert!(count.contains("in time") && !count.contains(r#""count""#), "{count}");
 }

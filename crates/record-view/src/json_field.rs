@@ -17,10 +17,15 @@ pub struct FieldPath(Vec<String>);
 impl FieldPath {
     pub fn parse(text: &str) -> Result<FieldPath, String> {
         let invalid =
-            || format!("`field` is not a path of at most {STEPS_MAX} steps: write it like items[0].id");
+            || format!("The field is not a path of at most {STEPS_MAX} steps: write it like items[0].id");
         let mut rest = text.strip_prefix('$').filter(|rest| rest.starts_with(['.', '['])).unwrap_or(text);
         let mut steps = Vec::new();
         while !rest.is_empty() {
+            if let Some((name, after)) = json_name(rest) {
+                steps.push(name);
+                rest = after;
+                continue;
+            }
             let step = if let Some(quoted) = rest.strip_prefix("[\"") {
                 quoted.split_once("\"]")
             } else if let Some(index) = rest.strip_prefix('[') {
@@ -38,6 +43,10 @@ impl FieldPath {
 
     pub fn of_steps(steps: Vec<String>) -> Option<FieldPath> {
         (steps.len() <= STEPS_MAX).then_some(FieldPath(steps))
+    }
+
+    pub fn steps(&self) -> &[String] {
+        &self.0
     }
 
     pub fn is_empty(&self) -> bool {
@@ -63,6 +72,14 @@ impl FieldPath {
         };
         str::from_utf8(json).is_ok_and(|json| any_below(json, &self.0, &unquoted))
     }
+}
+
+/// The name in a leading `["name"]` with JSON's escapes, and the text after it.
+fn json_name(text: &str) -> Option<(String, &str)> {
+    let inside = text.strip_prefix('[')?;
+    let mut strings = serde_json::Deserializer::from_str(inside).into_iter::<String>();
+    let name = strings.next()?.ok()?;
+    Some((name, inside.get(strings.byte_offset()..)?.strip_prefix(']')?))
 }
 
 fn any_below(json: &str, steps: &[String], test: &dyn Fn(&str) -> bool) -> bool {

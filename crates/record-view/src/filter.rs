@@ -1,16 +1,16 @@
-//! Which records a search selects. A record must meet all conditions, and they apply to the text that the page shows.
+//! Which records a search selects. A record must meet all conditions, and they apply to the decoded text.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use gateway::ApiError;
 use patterns::{Automaton, Options};
-use records::{Record, RecordHeader};
+use records::RecordHeader;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::decode::{Decoder, Place};
-use super::expression::Expression;
-use super::json_field::{FieldPath, unescaped};
+use crate::decode::Decoder;
+use crate::expression::Expression;
+use crate::json_field::{FieldPath, unescaped};
+use crate::record::{Place, Record};
 
 /// A search looks through this much of the text that a binary format gives.
 const TEXT_BYTES_MAX: usize = 2 << 20;
@@ -73,18 +73,18 @@ pub struct Filter {
 }
 
 impl Filter {
-    pub fn new(conditions: &Conditions<'_>) -> Result<Filter, ApiError> {
+    pub fn new(conditions: &Conditions<'_>) -> Result<Filter, String> {
         let pattern = |name, text| pattern(name, text, conditions.matching);
         let field = Some(conditions.field.trim()).filter(|field| !field.is_empty());
         let expression = Some(conditions.expression.trim()).filter(|text| !text.is_empty());
-        let refusal = |why| ApiError::bad_request(format!("The condition cannot be used: {why}."));
+        let refusal = |why| format!("The condition cannot be used: {why}.");
         Ok(Filter {
             expression: expression.map(Expression::parse).transpose().map_err(refusal)?,
             anywhere: pattern("search", conditions.anywhere)?,
             key: pattern("key", conditions.key)?,
             value: pattern("value", conditions.value)?,
             header: pattern("header", conditions.header)?,
-            field: field.map(FieldPath::parse).transpose().map_err(ApiError::bad_request)?,
+            field: field.map(FieldPath::parse).transpose()?,
         })
     }
 
@@ -94,22 +94,20 @@ impl Filter {
     }
 
     /// Fails if `selects` could not decide about a record.
-    pub fn check(&self) -> Result<(), ApiError> {
+    pub fn check(&self) -> Result<(), String> {
         let mut patterns = [&self.anywhere, &self.key, &self.value, &self.header].into_iter().flatten();
         if patterns.any(|pattern| pattern.has_given_up.load(Ordering::Relaxed)) {
-            return Err(ApiError::bad_request(
-                "The search needs too many steps for one message. Simplify it.",
-            ));
+            return Err("The search needs too many steps for one message. Simplify it.".to_owned());
         }
         Ok(())
     }
 
     pub fn selects(&self, record: &Record<'_>, decoder: &Decoder) -> bool {
-        let [of_key, of_value] = Place::of(record);
+        let [of_key, of_value] = record.places();
         let text = |bytes, place| decoder.searchable(bytes, place, TEXT_BYTES_MAX);
         let in_key = |pattern| record.key.is_some_and(|key| finds(pattern, &text(key, of_key)));
         let in_value = |pattern| record.value.is_some_and(|value| finds(pattern, &text(value, of_value)));
-        let in_headers = |pattern| record.headers.iter().any(|header| in_header(pattern, header, decoder));
+        let in_headers = |pattern| record.headers().any(|header| in_header(pattern, header, decoder));
         let in_field = |path: &FieldPath| {
             let test =
                 |field: &str| self.value.as_ref().is_none_or(|pattern| finds(pattern, field.as_bytes()));
@@ -140,14 +138,12 @@ fn finds(pattern: &Pattern, text: &[u8]) -> bool {
     pattern.is_match(text) || unescaped(text).is_some_and(|text| pattern.is_match(&text))
 }
 
-fn pattern(name: &str, text: &str, matching: Matching) -> Result<Option<Pattern>, ApiError> {
+fn pattern(name: &str, text: &str, matching: Matching) -> Result<Option<Pattern>, String> {
     if text.is_empty() {
         return Ok(None);
     }
     if text.len() > PATTERN_BYTES_MAX {
-        return Err(ApiError::bad_request(format!(
-            "`{name}` has more than {PATTERN_BYTES_MAX} bytes: shorten it"
-        )));
+        return Err(format!("`{name}` has more than {PATTERN_BYTES_MAX} bytes: shorten it"));
     }
     let source = match matching {
         Matching::Contains => format!("(?i){}", regex::escape(text)),
@@ -164,7 +160,6 @@ fn pattern(name: &str, text: &str, matching: Matching) -> Result<Option<Pattern>
         patterns::Error::TooLarge(_) => Automaton::new(&source, Options { has_unicode: false, ..options }),
         error => Err(error),
     });
-    let refusal =
-        |error| ApiError::bad_request(format!("`{name}` is not a usable regular expression: {error}"));
+    let refusal = |error| format!("`{name}` is not a usable regular expression: {error}");
     Ok(Some(Pattern { automaton: built.map_err(refusal)?, has_given_up: AtomicBool::new(false) }))
 }

@@ -16,7 +16,8 @@ use serde::Deserializer;
 use serde::de::{SeqAccess, Visitor};
 use serde_json::value::RawValue;
 
-use super::json_field::FieldPath;
+use crate::field::Field;
+use crate::json_field::FieldPath;
 
 const TEXT_BYTES_MAX: usize = 1000;
 /// The parser needs much stack for each level.
@@ -30,12 +31,6 @@ const EXAMPLE: &str = "Write it like amount > 100 and country == \"DE\"";
 pub struct Expression {
     root: Node,
     fields: Vec<Field>,
-}
-
-#[derive(PartialEq)]
-struct Field {
-    is_of_key: bool,
-    path: FieldPath,
 }
 
 enum Node {

@@ -4,16 +4,17 @@
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
-use barnabas_schema_client::wire::{KEY_HEADER, VALUE_HEADER};
+use encoding_rs::Encoding;
 use internal_records::CoordinatorDecoder;
-use records::Record;
+use record_files::{compact, dump};
 use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use super::with_schema::{MessageSchema, Reading, Schemas};
-use super::{envelope, message_pack};
+use crate::record::{Place, Record};
+use crate::with_schema::{MessageSchema, Notice, Reading, Schemas, Verdict};
+use crate::{envelope, message_pack};
 
 /// How bytes are read. Numbers are big-endian, as Kafka's serializers write them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, Serialize, ToSchema)]
@@ -34,39 +35,38 @@ pub enum Format {
     Float64,
     /// The records of `__consumer_offsets`, `__transaction_state` and `__share_group_state`.
     Internal,
-    /// This format and the next two need the schema that the record names.
+    /// This format and the next two need the schema that the record names. They also take an id that could be a number.
     Avro,
     Protobuf,
     JsonSchema,
 }
 
-/// The place of some bytes in their record.
-#[derive(Clone, Copy)]
-pub enum Place<'a> {
-    /// `id` is the header with the schema id.
-    Key {
-        id: Option<&'a [u8]>,
-    },
-    /// The key of an internal record says how its value is read.
-    Value {
-        key: &'a [u8],
-        id: Option<&'a [u8]>,
-    },
-    Header,
+impl Format {
+    /// The names that users choose from.
+    pub const NAMES: &str =
+        "auto, text, json, hex, msgpack, int16, int32, int64, float32, float64, avro, protobuf, json_schema";
+
+    fn needs_schema(self) -> bool {
+        matches!(self, Format::Avro | Format::Protobuf | Format::JsonSchema)
+    }
 }
 
-impl<'a> Place<'a> {
-    /// The places of a record's key and value.
-    pub fn of(record: &Record<'a>) -> [Place<'a>; 2] {
-        let (mut of_key, mut of_value) = (None, None);
-        for header in record.headers.iter() {
-            if header.key == KEY_HEADER.as_bytes() {
-                of_key = header.value;
-            } else if header.key == VALUE_HEADER.as_bytes() {
-                of_value = header.value;
-            }
-        }
-        [Place::Key { id: of_key }, Place::Value { key: record.key.unwrap_or_default(), id: of_value }]
+/// What the user has chosen.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Formats {
+    pub key: Format,
+    pub value: Format,
+    /// The encoding of text without a schema. UTF-8 unless given.
+    pub encoding: Option<&'static Encoding>,
+}
+
+/// The encoding with this name, as browsers know it. An empty name chooses none.
+pub fn encoding(name: &str) -> Result<Option<&'static Encoding>, String> {
+    match Encoding::for_label_no_replacement(name.as_bytes()) {
+        None if !name.is_empty() => Err(format!(
+            "'{name}' is not an encoding such as gbk, big5, shift_jis, euc-kr, windows-1252 or utf-16le."
+        )),
+        found => Ok(found),
     }
 }
 
@@ -79,12 +79,31 @@ pub struct Decoded<'a> {
     /// Whether the bytes do not have the format that the caller has chosen, so that `format` is another one.
     pub is_fallback: bool,
     pub schema: Option<MessageSchema>,
+    /// What else the bytes could be.
+    pub doubt: Option<String>,
+}
+
+impl<'a> Decoded<'a> {
+    fn new(format: Format, text: Cow<'a, str>) -> Decoded<'a> {
+        Decoded { format, text, is_fallback: false, schema: None, doubt: None }
+    }
+
+    /// The whole text as one line of JSON.
+    pub fn json(&self) -> String {
+        match self.format {
+            Format::Text | Format::Hex => json!(self.text).to_string(),
+            // JSON has no NaN and no infinity.
+            Format::Float32 | Format::Float64 if !is_json(&self.text) => json!(self.text).to_string(),
+            Format::Json | Format::JsonSchema => compact(&self.text),
+            _ => self.text.to_string(),
+        }
+    }
 }
 
 /// The decoder of one topic.
 pub struct Decoder {
-    key_format: Format,
-    value_format: Format,
+    topic: String,
+    formats: Formats,
     internal: Option<&'static CoordinatorDecoder>,
     schemas: Arc<Schemas>,
 }
@@ -94,41 +113,88 @@ static TRANSACTIONS: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDec
 static SHARES: LazyLock<CoordinatorDecoder> = LazyLock::new(CoordinatorDecoder::shares);
 
 impl Decoder {
-    pub fn new(topic: &str, key_format: Format, value_format: Format, schemas: Arc<Schemas>) -> Decoder {
+    pub fn new(topic: &str, formats: Formats, schemas: Arc<Schemas>) -> Decoder {
         let internal = match topic {
             "__consumer_offsets" => Some(&*GROUPS),
             "__transaction_state" => Some(&*TRANSACTIONS),
             "__share_group_state" => Some(&*SHARES),
             _ => None,
         };
-        Decoder { key_format, value_format, internal, schemas }
+        Decoder { topic: topic.to_owned(), formats, internal, schemas }
+    }
+
+    pub fn topic(&self) -> &str {
+        &self.topic
+    }
+
+    /// What has gone wrong with schemas since the last call, once for each kind.
+    pub fn take_notices(&self) -> Vec<Notice> {
+        self.schemas.take_notices()
     }
 
     /// Decodes the bytes in the chosen format, or else in the first one that fits.
     pub fn decode<'a>(&self, bytes: &'a [u8], place: Place<'_>, text_max: usize) -> Decoded<'a> {
         let chosen = self.chosen(place);
         if let Some(text) = self.readable_envelope(bytes, place) {
-            return Decoded { format: Format::Json, text: text.into(), is_fallback: false, schema: None };
+            return Decoded::new(Format::Json, text.into());
         }
         if let Some(text) = self.decode_as(chosen, bytes, place, text_max) {
-            return Decoded { format: chosen, text, is_fallback: false, schema: None };
+            return Decoded::new(chosen, text);
         }
-        let reading = self.read_with_schema(bytes, place);
-        let schema = reading.as_ref().map(|it| self.schemas.describe(it, matches!(place, Place::Key { .. })));
-        if let Some(Ok((format, text, _))) = reading.map(|reading| reading.outcome) {
-            let is_fallback = chosen != Format::Auto && chosen != format;
-            return Decoded { format, text: text.into(), is_fallback, schema };
+        let Verdict { reading, doubt } = self.verdict(bytes, place);
+        let schema = reading.as_ref().map(|reading| self.schemas.describe(reading, &self.topic, place));
+        if let Some(Reading { outcome: Ok(value), .. }) = reading {
+            let is_fallback = ![Format::Auto, Format::Json, value.format].contains(&chosen);
+            return Decoded { format: value.format, text: value.json.into(), is_fallback, schema, doubt };
         }
         let (format, text) =
             self.detect(bytes, place, text_max).unwrap_or_else(|| (Format::Hex, hex(bytes, text_max)));
         let is_json = format == Format::Text && text.trim_start().starts_with(['{', '[']) && is_json(&text);
-        Decoded {
-            format: if is_json { Format::Json } else { format },
-            text,
-            is_fallback: chosen != Format::Auto,
-            // Many numbers begin like a schema id.
-            schema: schema.filter(|_| !matches!(format, Format::Int64 | Format::Float64)),
+        let format = if is_json { Format::Json } else { format };
+        Decoded { format, text, is_fallback: chosen != Format::Auto, schema, doubt }
+    }
+
+    /// The JSON that the schema of the bytes gives, in one line. No other format is tried.
+    pub fn by_schema(&self, bytes: &[u8], place: Place<'_>) -> Option<String> {
+        let value = self.verdict(bytes, place).reading?.outcome.ok()?;
+        Some(if value.format == Format::JsonSchema { compact(&value.json) } else { value.json })
+    }
+
+    /// The bytes as text, if an encoding is chosen and they are valid in it.
+    pub fn by_encoding<'a>(&self, bytes: &'a [u8], place: Place<'_>) -> Option<Cow<'a, str>> {
+        let (text, _, is_malformed) = self.encoding_of(bytes, place)?.decode(bytes);
+        (!is_malformed && is_plain(&text, bytes.len())).then_some(text)
+    }
+
+    /// The record for a dump. A key or a value whose chosen format has no schema is dumped without one.
+    pub fn for_dump<'a>(&'a self, record: &Record<'a>) -> dump::Record<'a> {
+        let schema = |bytes: Option<&[u8]>, place: Place<'_>| {
+            let chosen = self.chosen(place);
+            if !matches!(chosen, Format::Auto | Format::Json) && !chosen.needs_schema() {
+                return None;
+            }
+            Some(self.verdict(bytes?, place).reading?.outcome.ok()?.stored)
+        };
+        let [of_key, of_value] = record.places();
+        dump::Record {
+            topic: &self.topic,
+            partition: record.partition,
+            offset: record.offset,
+            timestamp: record.timestamp,
+            key: record.key,
+            value: record.value,
+            headers: record.headers().map(|header| (header.key, header.value)).collect(),
+            key_schema: schema(record.key, of_key),
+            value_schema: schema(record.value, of_value),
         }
+    }
+
+    fn encoding_of(&self, bytes: &[u8], place: Place<'_>) -> Option<&'static Encoding> {
+        let encoding = self.formats.encoding?;
+        // Beside values in UTF-16, keys and headers are usually ASCII, which UTF-16 would take for Chinese.
+        let is_ascii_name =
+            !matches!(place, Place::Value { .. }) && bytes.iter().all(|byte| matches!(byte, b' '..=b'~'));
+        Some(if is_ascii_name { encoding_rs::UTF_8 } else { encoding })
     }
 
     fn readable_envelope(&self, bytes: &[u8], place: Place<'_>) -> Option<String> {
@@ -136,42 +202,46 @@ impl Decoder {
         is_wanted.then(|| envelope::with_readable_decimals(bytes))?
     }
 
-    fn read_with_schema(&self, bytes: &[u8], place: Place<'_>) -> Option<Reading> {
-        match place {
-            Place::Key { id } | Place::Value { id, .. } if self.internal.is_none() => {
-                self.schemas.read(id, bytes)
-            }
-            _ => None,
+    fn verdict(&self, bytes: &[u8], place: Place<'_>) -> Verdict {
+        if self.internal.is_some() {
+            return Verdict::default();
         }
+        self.schemas.read(&self.topic, place, bytes, self.chosen(place).needs_schema())
     }
 
     /// What a search looks through: the decoded text, or the bytes themselves if no format fits. So a search finds the
     /// strings inside unknown binary formats.
-    pub fn searchable<'a>(&self, bytes: &'a [u8], place: Place<'_>, text_max: usize) -> Cow<'a, [u8]> {
+    pub(crate) fn searchable<'a>(&self, bytes: &'a [u8], place: Place<'_>, text_max: usize) -> Cow<'a, [u8]> {
         if let Some(text) = self.readable_envelope(bytes, place) {
             return Cow::Owned(text.into_bytes());
         }
+        let by_schema = || Some(Cow::Owned(self.verdict(bytes, place).reading?.outcome.ok()?.json));
         let text = match self.chosen(place) {
-            Format::Text => None,
-            Format::Json => {
-                self.read_with_schema(bytes, place).and_then(|it| Some(it.outcome.ok()?.1.into()))
-            }
+            Format::Text if self.formats.encoding.is_none() => None,
+            Format::Json => by_schema().or_else(|| self.by_encoding(bytes, place)),
             chosen => (self.decode_as(chosen, bytes, place, text_max))
-                .or_else(|| Some(self.read_with_schema(bytes, place)?.outcome.ok()?.1.into()))
+                .or_else(by_schema)
                 .or_else(|| Some(self.detect(bytes, place, text_max)?.1)),
         };
         match text {
             Some(Cow::Owned(text)) => Cow::Owned(text.into_bytes()),
-            Some(Cow::Borrowed(_)) | None => Cow::Borrowed(bytes),
+            Some(Cow::Borrowed(text)) => Cow::Borrowed(text.as_bytes()),
+            None => Cow::Borrowed(bytes),
         }
     }
 
     fn chosen(&self, place: Place<'_>) -> Format {
         match place {
-            Place::Key { .. } => self.key_format,
-            Place::Value { .. } => self.value_format,
+            Place::Key { .. } => self.formats.key,
+            Place::Value { .. } => self.formats.value,
             Place::Header => Format::Auto,
         }
+    }
+
+    fn text<'a>(&self, bytes: &'a [u8], place: Place<'_>) -> Option<Cow<'a, str>> {
+        let utf8 =
+            || str::from_utf8(bytes).ok().filter(|text| is_plain(text, bytes.len())).map(Cow::Borrowed);
+        self.by_encoding(bytes, place).or_else(utf8)
     }
 
     fn detect<'a>(
@@ -182,7 +252,7 @@ impl Decoder {
     ) -> Option<(Format, Cow<'a, str>)> {
         let attempt = |format| Some((format, self.decode_as(format, bytes, place, text_max)?));
         attempt(Format::Internal)
-            .or_else(|| Some((Format::Text, Cow::Borrowed(plain_text(bytes)?))))
+            .or_else(|| Some((Format::Text, self.text(bytes, place)?)))
             .or_else(|| message_pack::is_container(bytes).then(|| attempt(Format::Msgpack))?)
             .or_else(|| attempt(likely_number(bytes)?))
     }
@@ -196,8 +266,11 @@ impl Decoder {
     ) -> Option<Cow<'a, str>> {
         Some(match format {
             Format::Auto | Format::Avro | Format::Protobuf | Format::JsonSchema => return None,
-            Format::Text => String::from_utf8_lossy(bytes),
-            Format::Json => str::from_utf8(bytes).ok().filter(|text| is_json(text))?.into(),
+            Format::Text => match self.encoding_of(bytes, place) {
+                Some(encoding) => encoding.decode(bytes).0,
+                None => String::from_utf8_lossy(bytes),
+            },
+            Format::Json => self.text(bytes, place).filter(|text| is_json(text))?,
             Format::Hex => hex(bytes, text_max),
             Format::Msgpack => message_pack::to_json(bytes, text_max)?.into(),
             Format::Int16 => i16::from_be_bytes(bytes.try_into().ok()?).to_string().into(),
@@ -229,11 +302,11 @@ fn is_json(text: &str) -> bool {
     serde_json::from_str::<IgnoredAny>(text).is_ok()
 }
 
-/// UTF-8 without a zero byte is text, unless it has the size of a number and a control character.
-fn plain_text(bytes: &[u8]) -> Option<&str> {
-    let is_control = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
-    let is_number = matches!(bytes.len(), 4 | 8) && bytes.iter().any(is_control);
-    if is_number || memchr::memchr(0, bytes).is_some() { None } else { str::from_utf8(bytes).ok() }
+/// Text has no zero character. If its `size` in the record is that of a number, it has no control character either.
+fn is_plain(text: &str, size: usize) -> bool {
+    let is_control = |byte: u8| byte.is_ascii_control() && !byte.is_ascii_whitespace();
+    let is_number = matches!(size, 4 | 8) && text.bytes().any(is_control);
+    !is_number && memchr::memchr(0, text.as_bytes()).is_none()
 }
 
 /// Eight bytes are a double if that has an everyday size. As an integer, it would be above 4 * 10^18.
@@ -259,7 +332,7 @@ mod tests {
     use super::*;
 
     fn decode(bytes: &[u8], chosen: Format) -> (Format, String, bool) {
-        let decoder = Decoder::new("t", chosen, Format::Auto, Arc::default());
+        let decoder = Decoder::new("t", Formats { key: chosen, ..Formats::default() }, Arc::default());
         let decoded = decoder.decode(bytes, Place::Key { id: None }, usize::MAX);
         (decoded.format, decoded.text.into_owned(), decoded.is_fallback)
     }
@@ -282,6 +355,28 @@ mod tests {
             (b"\x00\xff\x10", Format::Hex, "00ff10"),
         ] {
             assert_eq!(decode(bytes, Format::Auto), (format, text.to_owned(), false), "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn text_is_shown_and_searched_in_the_chosen_encoding() {
+        for (name, bytes, format, text) in [
+            ("gbk", &b"\xb1\xb1\xbe\xa9"[..], Format::Text, "北京"),
+            // The second byte of this letter is a backslash in ASCII.
+            ("shift_jis", b"[\"\x95\x5c\"]", Format::Json, "[\"表\"]"),
+            ("latin1", b"caf\xe9", Format::Text, "café"),
+            ("latin1", &233_i32.to_be_bytes(), Format::Int32, "233"),
+            ("utf-16be", b"\0t\0e\0a", Format::Text, "tea"),
+            ("utf-16", b"\xfe\xff\0t", Format::Text, "t"),
+            ("utf-16", b"id", Format::Text, "id"),
+        ] {
+            let formats = Formats { encoding: encoding(name).unwrap(), ..Formats::default() };
+            let decoder = Decoder::new("t", formats, Arc::default());
+            let place = Place::Key { id: None };
+            let decoded = decoder.decode(bytes, place, usize::MAX);
+            assert_eq!((decoded.format, &*decoded.text), (format, text));
+            assert_eq!(&*decoder.searchable(bytes, place, usize::MAX), text.as_bytes());
+            assert!(decoder.take_notices().is_empty(), "{text}");
         }
     }
 

@@ -4,7 +4,7 @@
 use rmpv::ValueRef;
 use serde_json::Value;
 
-use super::decode::hex;
+use crate::decode::hex;
 
 const DEPTH_MAX: usize = 100;
 

@@ -1,0 +1,161 @@
+//! What a reader makes of a selected record: a message, a row of chosen columns, a line of a dump, or a count.
+
+use std::sync::{Mutex, PoisonError};
+
+use gateway::ApiError;
+use record_files::dump;
+use record_view::{Counts, Decoder, Field, Fields, Record, unquoted};
+use serde_json::json;
+
+use super::events::{Event, Group, Output, csv_row};
+use super::message::Message;
+use super::scan::WHOLE_RECORD_BYTES_MAX;
+use super::single;
+use super::walk::Found;
+use crate::list::inert;
+
+/// Each column is one pass over the message.
+const COLUMNS_MAX: usize = 100;
+const PLACE_COLUMNS: [&str; 3] = ["partition", "offset", "timestamp"];
+
+pub enum Export {
+    Messages,
+    Columns(Columns),
+    Dump(Mutex<dump::Writer>),
+    Counts(Mutex<Counts>),
+}
+
+impl Export {
+    /// `columns` has one field in each line.
+    pub fn new(output: Output, columns: &str, group_by: &str) -> Result<Export, String> {
+        if !columns.is_empty() && !matches!(output, Output::Csv | Output::Ndjson) {
+            return Err("`columns` needs format=csv or format=ndjson.".to_owned());
+        }
+        let group_by = Some(group_by).filter(|field| !field.is_empty());
+        Ok(match output {
+            Output::Count => Export::Counts(Counts::new(group_by)?.into()),
+            _ if group_by.is_some() => return Err("`group_by` needs format=count.".to_owned()),
+            Output::Dump => Export::Dump(Mutex::default()),
+            _ if columns.is_empty() => Export::Messages,
+            _ => Export::Columns(Columns::parse(columns)?),
+        })
+    }
+
+    /// The start of the response.
+    pub fn head(&self, output: Output) -> Vec<u8> {
+        let labels = match self {
+            _ if output != Output::Csv => return Vec::new(),
+            Export::Columns(columns) => csv_row(columns.labels.iter().map(|label| inert(label))),
+            _ => csv_row(Message::CSV_COLUMNS),
+        };
+        [Vec::from("\u{feff}"), labels].concat()
+    }
+
+    /// `None` for a count.
+    pub fn line(
+        &self,
+        partition: i32,
+        found: &Found<'_>,
+        decoder: &Decoder,
+        output: Output,
+    ) -> Result<Option<Vec<u8>>, ApiError> {
+        // Only a message can say that its record is unreadable. The other forms fail.
+        let record = || match single::record(found) {
+            Ok(record) => Ok(Record::of_batch(partition, &record)),
+            Err(error) => Err(ApiError::new(
+                422,
+                format!("Partition {partition}, offset {}: {}", found.offset, error.message),
+            )),
+        };
+        match self {
+            Export::Messages => {
+                Ok(Some(output.message(Message::new(partition, found, decoder, output.extent()))))
+            }
+            Export::Columns(columns) => columns.row(record()?, decoder, output).map(Some),
+            Export::Dump(writer) => {
+                let mut line = Vec::new();
+                let mut writer = writer.lock().unwrap_or_else(PoisonError::into_inner);
+                writer.write(&decoder.for_dump(&record()?), &mut line);
+                Ok(Some(line))
+            }
+            Export::Counts(counts) => {
+                let mut counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
+                counts.add(record()?, decoder).map_err(|text| ApiError::new(422, text))?;
+                Ok(None)
+            }
+        }
+    }
+
+    /// The result of a count.
+    pub fn summary(&self, undecoded: u64) -> Option<Event> {
+        let Export::Counts(counts) = self else { return None };
+        let counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
+        let groups = counts.groups().unwrap_or_default().into_iter();
+        let groups = groups.map(|(value, count)| Group { value: value.to_owned(), count }).collect();
+        Some(Event::Count { count: counts.total(), groups, undecoded })
+    }
+}
+
+pub struct Columns {
+    /// `PLACE_COLUMNS`, then one for each field. No two are equal.
+    labels: Vec<String>,
+    fields: Vec<Field>,
+}
+
+impl Columns {
+    fn parse(names: &str) -> Result<Columns, String> {
+        if names.lines().count() > COLUMNS_MAX {
+            return Err(format!(
+                "`columns` has more than {COLUMNS_MAX} fields. Without it, you get whole messages."
+            ));
+        }
+        let mut labels = Vec::from(PLACE_COLUMNS.map(String::from));
+        let mut fields = Vec::new();
+        for name in ["_key"].into_iter().chain(names.lines()) {
+            let field = Field::parse(name)?;
+            if fields.contains(&field) {
+                continue;
+            }
+            let mut label = field.label();
+            while labels.contains(&label) {
+                label.insert_str(0, "value.");
+            }
+            labels.push(label);
+            fields.push(field);
+        }
+        Ok(Columns { labels, fields })
+    }
+
+    fn row(&self, record: Record<'_>, decoder: &Decoder, output: Output) -> Result<Vec<u8>, ApiError> {
+        let mut cells =
+            vec![record.partition.to_string(), record.offset.to_string(), record.timestamp.to_string()];
+        let fields = Fields::new(record, decoder);
+        let mut bytes = 0;
+        for field in &self.fields {
+            let json = fields.json(field);
+            // Columns that lie inside each other repeat their content.
+            bytes += json.len();
+            if bytes > WHOLE_RECORD_BYTES_MAX {
+                let text =
+                    format!("A row exceeds {} MiB. Choose fewer columns.", WHOLE_RECORD_BYTES_MAX >> 20);
+                return Err(ApiError::new(422, text));
+            }
+            cells.push(json);
+        }
+        if output == Output::Csv {
+            return Ok(csv_row(cells.iter().map(|json| csv_cell(json))));
+        }
+        let members = self.labels.iter().zip(cells).map(|(label, cell)| format!("{}:{cell}", json!(label)));
+        Ok(format!("{{{}}}\n", members.collect::<Vec<_>>().join(",")).into_bytes())
+    }
+}
+
+fn csv_cell(json: &str) -> String {
+    if json == "null" {
+        return String::new();
+    }
+    let text = unquoted(json);
+    // A negative number is no formula, also as a string, which is how a decimal arrives.
+    let is_negative = text.starts_with('-') && text.parse::<f64>().is_ok_and(f64::is_finite);
+    if is_negative { text.into_owned() } else { inert(&text) }
+}
