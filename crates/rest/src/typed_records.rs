@@ -6,6 +6,7 @@ use std::time::Duration;
 use barnabas_schema_client::Lookups;
 use client::ConsumerRecord;
 use gateway::{Access, ApiError};
+use record_view::Schemas;
 
 use crate::formats::{Format, write_data, write_json};
 use crate::v3::format_time;
@@ -21,6 +22,8 @@ pub struct Formats {
     lookups: Option<Arc<Lookups>>,
     /// Whether the caller has named the formats. A registry that fails is then an error.
     needs_registry: bool,
+    /// Tells numbers from schema ids, unless the caller has named the formats.
+    detection: Option<Arc<Schemas>>,
 }
 
 impl Formats {
@@ -38,8 +41,10 @@ impl Formats {
                 (formats, has_schema.then(|| with_schema::registry(access)).transpose()?)
             }
         };
-        let lookups = registry.map(|registry| Arc::new(Lookups::new(registry.with_time(LOOKUP_TIME))));
-        Ok(Formats { formats, lookups, needs_registry: list.is_some() })
+        let registry = registry.map(|registry| registry.with_time(LOOKUP_TIME));
+        let detection = list.is_none().then(|| Schemas::new(registry.clone(), false));
+        let lookups = registry.map(|registry| Arc::new(Lookups::new(registry)));
+        Ok(Formats { formats, lookups, detection, needs_registry: list.is_some() })
     }
 
     /// Whether `decode` can find anything.
@@ -52,7 +57,7 @@ impl Formats {
         let count = records.len();
         if let Some(lookups) = self.lookups.as_ref().filter(|_| records.iter().any(with_schema::names_schema))
         {
-            match with_schema::decode(lookups, records).await {
+            match with_schema::decode(lookups, self.detection.clone(), records).await {
                 Err(_) if !self.needs_registry => {}
                 outcome => return outcome,
             }

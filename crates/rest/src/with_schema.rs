@@ -12,6 +12,7 @@ use barnabas_schema_client::{
 use bytes::Bytes;
 use client::ConsumerRecord;
 use gateway::{Access, ApiError};
+use record_view::{Record, Schemas};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -241,7 +242,7 @@ pub struct Decoded {
     pub message: Option<String>,
 }
 
-/// The key and the value of a record. A null is `None`.
+/// The key and the value of a record. A null or a number is `None`.
 pub type Parts = [Option<Result<Decoded, Error>>; 2];
 
 /// Whether the key or the value may have a schema id.
@@ -250,17 +251,25 @@ pub fn names_schema(record: &ConsumerRecord) -> bool {
         || record.headers.iter().any(|header| [KEY_HEADER, VALUE_HEADER].contains(&header.key.as_str()))
 }
 
-/// Decodes the first records, at least one, up to a limit of their JSON.
-pub async fn decode(lookups: &Arc<Lookups>, records: Vec<ConsumerRecord>) -> Result<Vec<Parts>, ApiError> {
+/// Decodes the first records, at least one, up to a limit of their JSON. With `detection`, the caller has not said that
+/// they have schemas, and numbers that begin like a schema id are left alone.
+pub async fn decode(
+    lookups: &Arc<Lookups>,
+    detection: Option<Arc<Schemas>>,
+    records: Vec<ConsumerRecord>,
+) -> Result<Vec<Parts>, ApiError> {
     let own = Arc::clone(lookups);
     let decoding = lookups.registry().run(move |_| {
         let (mut all, mut bytes) = (Vec::new(), 0);
         for record in &records {
-            let parts: Parts =
-                [(KEY_HEADER, &record.key), (VALUE_HEADER, &record.value)].map(|(name, data)| {
-                    let header = record.headers.iter().rfind(|header| header.key == name);
-                    Some(decode_part(&own, header.and_then(|header| header.value.as_deref()), data.as_ref()?))
-                });
+            let [of_key, of_value] = Record::of_consumer(record).places();
+            let parts: Parts = [(of_key, &record.key), (of_value, &record.value)].map(|(place, data)| {
+                let data = data.as_ref()?;
+                if detection.as_ref().is_some_and(|schemas| schemas.is_number(&record.topic, place, data)) {
+                    return None;
+                }
+                Some(decode_part(&own, place.id_header(), data))
+            });
             bytes += parts.iter().flatten().flatten().map(|part| part.json.len()).sum::<usize>();
             all.push(parts);
             if bytes > READ_BYTES_MAX || schemas::is_cancelled() {

@@ -184,7 +184,7 @@ impl Reader {
         let mut decoded = Vec::new();
         if let Some(registry) = self.reads.registry.as_ref().filter(|_| count > 0) {
             let records = self.unsent.iter().take(count).cloned().collect();
-            decoded = with_schema::decode(&Arc::new(Lookups::new(registry.clone())), records).await?;
+            decoded = with_schema::decode(&Arc::new(Lookups::new(registry.clone())), None, records).await?;
             count = decoded.len();
         }
         self.take(count, format, &decoded)

@@ -170,6 +170,19 @@ fn v3_gives_data_without_a_type_the_latest_schema(web: &Web) {
     assert_eq!(bare["value"], json!({"type": "BINARY", "size": 5}));
 }
 
+fn a_long_is_not_taken_for_another_topics_schema_id(web: &Web) {
+    create_topic(web, "ids", 1);
+    create_topic(web, "longs", 1);
+    // With its schema id, this value has the eight bytes of a Long.
+    send(web, "ids", &[json!({"type": "AVRO", "schema": "\"long\"", "data": 100_000})]);
+    send(web, "longs", &[stream(web, "ids", "&format=binary")[0]["value"].clone()]);
+    for (topic, query, expected) in
+        [("ids", "", "AVRO"), ("longs", "", "BINARY"), ("longs", "&format=avro", "AVRO")]
+    {
+        assert_eq!(stream(web, topic, query)[0]["value"]["type"], expected, "{topic}{query}");
+    }
+}
+
 #[test]
 fn records_with_schemas_go_in_and_out() {
     let registry = start_registry(&NODE, &[]);
@@ -177,6 +190,7 @@ fn records_with_schemas_go_in_and_out() {
     v2_takes_and_gives_each_format(&web);
     v3_finds_the_schema(&web);
     v3_gives_data_without_a_type_the_latest_schema(&web);
+    a_long_is_not_taken_for_another_topics_schema_id(&web);
     // A socket that is never served stands for a registry that hangs.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let web =
