@@ -45,17 +45,17 @@ export interface MessageProps {
   query: ReadQuery;
 }
 
-export function wholeUrl({ topic, message, query }: MessageProps): string {
-  return withQuery(messageUrl(topic, message), {
-    key_format: query.key_format,
-    value_format: query.value_format,
-    readable: true,
-  });
+function formatsOf({ key_format, value_format, encoding }: ReadQuery): ReadQuery {
+  return { key_format, value_format, encoding };
 }
 
-export function linkTo({ topic, message }: MessageProps): string {
+export function wholeUrl({ topic, message, query }: MessageProps): string {
+  return withQuery(messageUrl(topic, message), { ...formatsOf(query), readable: true });
+}
+
+export function linkTo({ topic, message, query }: MessageProps): string {
   const place = { from: "offset", partitions: message.partition, offset: message.offset };
-  return location.origin + withQuery(ui`/topics/${topic}/messages`, place);
+  return location.origin + withQuery(ui`/topics/${topic}/messages`, { ...place, ...formatsOf(query) });
 }
 
 export function MessageDialog(props: MessageProps) {
@@ -153,6 +153,7 @@ function Part({ title, content, url, missing }: PartProps) {
         )}
       </div>
       {content?.schema && <SchemaOf schema={content.schema} />}
+      {content?.doubt && <Notice tone="warn">{visibleText(content.doubt)}</Notice>}
       {json && view === "tree" ? (
         <JsonTree json={json} />
       ) : (
@@ -167,7 +168,7 @@ function Part({ title, content, url, missing }: PartProps) {
 }
 
 export function FormatBadge({ content }: { content: Content }) {
-  const { subject, version, problem = content.is_fallback ? t.fallback : undefined } = content.schema ?? {};
+  const { subject, version, problem = content.is_fallback ? t.fallback : content.doubt } = content.schema ?? {};
   const title = problem ?? (subject && (version == null ? subject : t.schemaVersion(subject, version)));
   return (
     <Badge tone={problem ? "warn" : "neutral"} title={title && visibleText(title)}>

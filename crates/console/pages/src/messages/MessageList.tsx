@@ -27,7 +27,7 @@ import {
   visibleText,
 } from "../kit";
 import { type Content, isSearch, type Message, placeOf } from "./api";
-import { cellText, fieldsOf } from "./fields";
+import { cellText, fieldsOf, labelOf } from "./fields";
 import { FormatBadge, linkTo, MessageDialog, type MessageProps, ResendDialog, wholeUrl } from "./MessageDialog";
 import type { Reader } from "./reader";
 import { t } from "./texts";
@@ -190,7 +190,7 @@ function columns({ topic, query }: Reader, fields: string[]): Column<Message>[] 
     { title: common.offset, cell: (message) => message.offset, isNumber: true },
     { title: t.key, cell: ({ key }) => (key ? <Preview content={key} /> : <span class="muted">–</span>) },
     ...fields.map((name) => ({
-      title: visibleText(name),
+      title: visibleText(labelOf(name)),
       cell: (message: Message) => <FieldCell message={message} name={name} />,
     })),
     { title: t.value, cell: value },

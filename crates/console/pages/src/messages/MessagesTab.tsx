@@ -7,6 +7,7 @@ import {
   common,
   Empty,
   Field,
+  formatRanges,
   formatTime,
   LinkButton,
   Menu,
@@ -15,21 +16,37 @@ import {
   Segments,
   Select,
   setQuery,
+  showDialog,
   TextInput,
   type TopicTabProps,
+  toast,
   ui,
   useAddress,
   visibleText,
 } from "../kit";
-import { CONDITIONS, messagesUrl, type ReadQuery } from "./api";
-import { offeredFields } from "./fields";
+import { allMatchesUrl, CONDITIONS, type ReadQuery } from "./api";
+import { CountDialog } from "./CountDialog";
+import { labelOf, offeredFields } from "./fields";
 import { MessageList } from "./MessageList";
 import { type Reader, useReader } from "./reader";
 import { t } from "./texts";
 
-const DETAILS = ["key", "value", "header", "field", "match", "key_format", "value_format", "committed"];
+const DETAILS = ["key", "value", "header", "field", "match", "key_format", "value_format", "encoding", "committed"];
 const PARAMETERS = ["from", "offset", "time", "partitions", "search", "filter", ...DETAILS];
 const FORMATS = ["text", "json", "hex", "msgpack", "int16", "int32", "int64", "float32", "float64"];
+const SCHEMA_FORMATS = ["avro", "protobuf", "json_schema"];
+const ENCODINGS = [
+  "gbk",
+  "big5",
+  "shift_jis",
+  "euc-jp",
+  "euc-kr",
+  "windows-1250",
+  "windows-1251",
+  "windows-1252",
+  "utf-16le",
+  "utf-16be",
+];
 const HOUR_MS = 3_600_000;
 
 export function MessagesTab({ topic, isCopy }: TopicTabProps) {
@@ -47,10 +64,13 @@ export function MessagesTab({ topic, isCopy }: TopicTabProps) {
       {t.sendFirst}
     </LinkButton>
   );
-  const downloads = ["ndjson", "csv"].map((format) => ({
-    title: format.toUpperCase(),
-    onSelect: () => download(reader, format),
+  const downloads = Object.entries(t.downloads).map(([format, title]) => ({
+    title,
+    onSelect: () => download(reader, format, format === "dump" ? [] : fields),
   }));
+  const offered = offeredFields(reader.messages);
+  const count = () =>
+    showDialog(<CountDialog topic={topic} query={query} fields={[...new Set([...fields, ...offered])]} />);
   return (
     <div class="stack">
       <div class="toolbar message-tools">
@@ -70,8 +90,11 @@ export function MessagesTab({ topic, isCopy }: TopicTabProps) {
         <Button icon={showsColumns ? "down" : "right"} kind="quiet" onClick={() => setShowsColumns(!showsColumns)}>
           {fields.length > 0 ? `${t.columns} (${fields.length})` : t.columns}
         </Button>
+        <Button kind="quiet" onClick={count}>
+          {t.count}
+        </Button>
       </div>
-      {showsColumns && <ColumnChoice chosen={fields} offered={offeredFields(reader.messages)} />}
+      {showsColumns && <ColumnChoice chosen={fields} offered={offered} />}
       {showsDetails && <Details query={query} />}
       <MessageList
         reader={reader}
@@ -86,11 +109,12 @@ export function MessagesTab({ topic, isCopy }: TopicTabProps) {
   );
 }
 
-/** The server reads the listed messages again, with nothing cut. For a live list, it reads the newest ones. */
-function download({ topic, query, messages, dropped, start, progress, isLive }: Reader, format: string) {
-  const range = isLive ? { from: "end", cursor: progress.cursor } : { cursor: start?.cursor };
+/** The browser saves the stream, and marks a transfer that breaks off as failed. */
+function download({ topic, query, start }: Reader, format: string, fields: string[]) {
+  // The server would refuse too, but a browser does not show the reason.
+  if (start?.unavailable.length) return toast(t.unavailable(formatRanges(start.unavailable)), "bad");
   const link = document.createElement("a");
-  link.href = messagesUrl(topic, { ...query, ...range, limit: String(messages.length + dropped), format });
+  link.href = allMatchesUrl(topic, { ...query, format, columns: fields.join("\n") });
   link.download = "";
   link.click();
 }
@@ -123,7 +147,7 @@ function ColumnChoice({ chosen, offered }: { chosen: string[]; offered: string[]
       {names.map((name) => (
         <Checkbox
           key={name}
-          label={visibleText(name)}
+          label={visibleText(labelOf(name))}
           value={chosen.includes(name)}
           onChange={(isOn) => choose(name, isOn)}
         />
@@ -180,7 +204,14 @@ function Details({ query }: { query: ReadQuery }) {
     value: query[name] ?? "",
     onChange: (value: string) => setQuery({ [name]: value }),
   });
-  const formats = [["", t.automatic] as const, ...FORMATS.map((format) => [format, format] as const)];
+  const formats = [
+    ["", t.automatic] as const,
+    ...[...FORMATS, ...SCHEMA_FORMATS].map((format) => [format, format] as const),
+  ];
+  // The address may name an encoding that the list does not have.
+  const encodings = [...new Set(["", ...ENCODINGS, query.encoding ?? ""])].map(
+    (name) => [name, name || "utf-8"] as const,
+  );
   const clear = () => setQuery(Object.fromEntries([...DETAILS, ...CONDITIONS].map((name) => [name, null])));
   return (
     <div class="card stack message-filters">
@@ -199,6 +230,9 @@ function Details({ query }: { query: ReadQuery }) {
         </Field>
         <Field label={t.valueFormat}>
           <Select {...bound("value_format")} options={formats} />
+        </Field>
+        <Field label={t.encoding}>
+          <Select {...bound("encoding")} options={encodings} />
         </Field>
         <Checkbox
           label={t.committed}

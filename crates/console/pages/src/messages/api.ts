@@ -9,6 +9,8 @@ export interface Content {
   is_cut: boolean;
   is_fallback: boolean;
   schema?: SchemaOfContent;
+  /** Set if the bytes can be both a number and a value with a schema. */
+  doubt?: string;
 }
 
 /** The schema that a key or a value names. With a `problem`, the content is shown without it. */
@@ -60,7 +62,15 @@ export interface Start extends Progress {
   unavailable: number[];
 }
 
+export interface Count {
+  count: number;
+  /** A value is JSON. */
+  groups: { value: string; count: number }[];
+  undecoded: number;
+}
+
 export type ReadEvent =
+  | ({ type: "count" } & Count)
   | ({ type: "start" } & Start)
   | ({ type: "message" } & Message)
   | ({ type: "progress" | "end" } & Progress)
@@ -90,6 +100,11 @@ export function messagesUrl(topic: string, query: ReadQuery): string {
   return withQuery(api`/topics/${topic}/messages`, { ...query, readable: true })
     .replaceAll("%3A", ":")
     .replaceAll("%2C", ",");
+}
+
+/** All matches of a list, also those that are not loaded. For a live list, these are the matches in the whole topic. */
+export function allMatchesUrl(topic: string, query: ReadQuery): string {
+  return messagesUrl(topic, { ...query, from: query.from === "live" ? "beginning" : query.from, all: "true" });
 }
 
 export function messageUrl(topic: string, { partition, offset }: Pick<Message, "partition" | "offset">): string {

@@ -9,8 +9,18 @@ const OFFERED_MAX = 60;
 const parsed = new WeakMap<Message, Map<string, Json>>();
 
 function nameOf(parent: string, name: string): string {
-  if (/^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) return parent ? `${parent}.${name}` : name;
+  const isReserved = parent === "" && ["_key", "_value", "_topic", "_partition"].includes(name);
+  if (!isReserved && /^[\p{L}_][\p{L}\p{N}_]*$/u.test(name)) return parent ? `${parent}.${name}` : name;
   return `${parent || "_value"}[${JSON.stringify(name)}]`;
+}
+
+/** `_value["US Gross"].net` is labelled `US Gross.net`, as in a downloaded file. */
+export function labelOf(name: string): string {
+  const step = (whole: string, quoted: string) => {
+    const json = parseJson(quoted);
+    return json ? `.${cellText(json)}` : whole;
+  };
+  return name.replace(/\[("(?:[^"\\]|\\.)*")\]/g, step).replace(/^_value\.(?=.)/, "");
 }
 
 function collect(json: Json, path: string, depth: number, fields: Map<string, Json>) {

@@ -89,7 +89,7 @@ export class Reader {
       }
       if (event.type === "message") {
         if (!known.has(placeOf(event))) added.push(event);
-      } else if (event.type !== "error") {
+      } else if ("cursor" in event) {
         const sum = (name: "records" | "bytes" | "skipped") => before[name] + event[name];
         this.progress = { ...event, records: sum("records"), bytes: sum("bytes"), skipped: sum("skipped") };
       }

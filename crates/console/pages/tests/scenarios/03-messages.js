@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 
-const order = (id) => [`order-${id}`, JSON.stringify({ id, item: { name: id === 77 ? "teapot" : "cup" }, paid: true })];
+const order = (id) => [
+  `order-${id}`,
+  JSON.stringify({ id, item: { name: id === 77 ? "teapot" : "cup" }, "is paid": true }),
+];
 
 export default async function ({ cluster, visit }) {
   await cluster.createTopic("orders", "--partitions 1");
@@ -29,6 +32,16 @@ export default async function ({ cluster, visit }) {
   await user.fill("Condition on fields", "");
   await user.press("Apply");
   await user.row("order-0", "cup").waitFor();
+  await user.main.getByLabel("is paid", { exact: true }).check();
+  await user.press("Download");
+  const rows = (await user.download(() => user.press("All matches as CSV"))).trim().split("\r\n");
+  assert.deepEqual([rows[0], rows.length], ["partition,offset,timestamp,key,item.name,is paid", 301]);
+  await user.press("Count");
+  await user.see("300 messages in total", user.dialog);
+  await user.dialog.getByLabel("Group by").selectOption("item.name");
+  await user.dialog.getByRole("row", { name: "cup 299" }).waitFor();
+  await user.look("topic-count");
+  await user.press("Close");
   await user.fill("Search key, value, headers", "teapot");
   await user.see(/Found 1 of 300 read.*The search is complete/);
   await user.press("Filters and formats");

@@ -25,7 +25,7 @@ export default async function ({ cluster, visit }) {
   await user.go("/topics/untrusted");
   await seeAsText(MARKUP, user.row("=2+2"));
   await user.press("Download");
-  assert.match(await user.download(() => user.press("CSV")), /,"?'=2\+2/);
+  assert.match(await user.download(() => user.press("All matches as CSV")), /,"?'=2\+2/);
   await user.row("1").getByTitle("Open the message").click();
   await seeAsText("</script>\\u{202E}", user.dialog);
   await user.look("untrusted-message");

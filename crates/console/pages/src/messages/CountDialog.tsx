@@ -1,0 +1,90 @@
+// Counts all matches of a list, in total or by a field. Closing the dialog stops the count.
+
+import { useEffect, useState } from "preact/hooks";
+import {
+  Button,
+  common,
+  Dialog,
+  ErrorNotice,
+  Field,
+  formatNumber,
+  Notice,
+  Progress,
+  Select,
+  Table,
+  Visible,
+  visibleText,
+} from "../kit";
+import { allMatchesUrl, type Count, type ReadEvent, type ReadQuery, readEvents } from "./api";
+import { cellText, labelOf } from "./fields";
+import { parseJson } from "./json";
+import { t } from "./texts";
+
+const ROWS = 100;
+const VALUE_LENGTH = 200;
+
+export function CountDialog({ topic, query, fields }: { topic: string; query: ReadQuery; fields: string[] }) {
+  const [field, setField] = useState("");
+  const options: [string, string][] = [
+    ["", t.noGroups],
+    ["_key", t.key],
+    ["_partition", common.partition],
+  ];
+  for (const name of fields) options.push([name, visibleText(labelOf(name))]);
+  const url = allMatchesUrl(topic, { ...query, format: "count", group_by: field });
+  return (
+    <Dialog title={t.countMatches}>
+      <Field label={t.groupBy}>
+        <Select value={field} options={options} onChange={setField} />
+      </Field>
+      <Counting key={url} url={url} />
+    </Dialog>
+  );
+}
+
+function Counting({ url }: { url: string }) {
+  const [fraction, setFraction] = useState(0);
+  const [result, setResult] = useState<Count>();
+  const [error, setError] = useState<unknown>();
+  useEffect(() => {
+    const running = new AbortController();
+    const take = (events: ReadEvent[]) => {
+      for (const event of events) {
+        if (event.type === "count") setResult(event);
+        if (event.type === "progress") setFraction(event.records / (event.records + event.remaining || 1));
+      }
+    };
+    readEvents(url, running.signal, take).catch(setError);
+    return () => running.abort();
+  }, [url]);
+  if (error !== undefined) return <ErrorNotice error={error} />;
+  return result ? <Result {...result} /> : <Progress fraction={fraction} label={t.progress} />;
+}
+
+function Result({ count, groups, undecoded }: Count) {
+  const [shown, setShown] = useState(ROWS);
+  return (
+    <>
+      <p>{t.counted(count)}</p>
+      {undecoded > 0 && <Notice tone="warn">{t.undecoded(undecoded)}</Notice>}
+      {groups.length > 0 && (
+        <Table
+          rows={groups.slice(0, shown)}
+          rowKey={(group) => group.value}
+          columns={[
+            { title: t.value, cell: (group) => <GroupValue json={group.value} /> },
+            { title: t.messages, cell: (group) => formatNumber(group.count), isNumber: true },
+          ]}
+        />
+      )}
+      {groups.length > shown && <Button onClick={() => setShown(shown * 5)}>{t.showMore}</Button>}
+    </>
+  );
+}
+
+function GroupValue({ json }: { json: string }) {
+  if (json === "null") return <span class="muted">{t.noValue}</span>;
+  const parsed = parseJson(json);
+  const text = parsed ? cellText(parsed) : json;
+  return <Visible text={text.length > VALUE_LENGTH ? `${text.slice(0, VALUE_LENGTH)}…` : text} />;
+}
