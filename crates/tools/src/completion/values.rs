@@ -56,6 +56,11 @@ pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<Str
         ("--profile", _) => profiles::names(),
         ("--name", _) if tool == "profiles" => profiles::names(),
         ("--format", _) if tool == "produce" => ["binary", "csv", "json", "lines"].map(String::from).into(),
+        ("--format", _) if tool == "consume" => ["dump", "json", "text"].map(String::from).into(),
+        ("--match", _) if tool == "consume" => ["contains", "equals", "regex"].map(String::from).into(),
+        ("--key-format" | "--value-format", _) if tool == "consume" => {
+            record_view::Format::NAMES.split(", ").map(String::from).collect()
+        }
         ("--offset", _) if tool == "consume" => Vec::new(),
         ("--format", _) if tool == "schemas" => ["avro", "json", "protobuf"].map(String::from).into(),
         ("--subject", _) => service_names(crate::schemas::names, "--schema-registry-url", words),

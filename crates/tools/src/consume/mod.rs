@@ -1,26 +1,31 @@
-//! `barnabas consume`: prints the records of a topic, decoded with their schemas. It joins no group and commits nothing.
+//! `barnabas consume`: prints, searches or counts the records of topics. It joins no group and commits nothing.
 
 mod printer;
 pub mod reader;
+pub mod topics;
+mod view;
 
 use std::process::ExitCode;
 
-use client::{EARLIEST, LATEST};
+use client::{EARLIEST, LATEST, TopicPartition};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
 use crate::interrupted::interrupted;
 use crate::options::{CommandLine, Parsed, flag, integer, long, text};
-use crate::{ToolExit, connecting, dates, services, topics, units};
+use crate::{ToolExit, connecting, dates, services, units};
 use printer::Printer;
 use reader::{Ranges, Reader};
+use topics::Topics;
+use view::View;
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "consume",
     about: "Prints records.",
     options: &[
-        text("topic", "name", "The topic."),
+        text("topic", "name", "The topic. Can be repeated."),
+        text("pattern", "regex", "Reads all topics whose whole names match, except internal ones."),
         flag("follow", "Waits for new records until Ctrl-C."),
         long("last", "count", "Only the newest records. With --follow, 0 prints only new ones."),
         long("max", "count", "Stops after this many records."),
@@ -32,10 +37,31 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         text("until", "time", "Stops each partition at its first record from this time on."),
         integer("partition", "number", "Only this partition. Can be repeated."),
         long("offset", "number", "From this offset."),
+        text("filter", "condition", "Only records whose JSON fields meet this, such as 'amount > 100'."),
+        text("search", "text", "Only records with this text in the key, the value or a header."),
+        text("search-key", "text", "Only records with this text in the key."),
+        text("search-value", "text", "Only records with this text in the value, or in its --field."),
+        text("search-header", "text", "Only records with this text in a header, read as name=value."),
+        text("field", "path", "Only records whose value has this JSON field, such as items.*.id."),
+        text("match", "how", "How searches compare: contains (the default, in any case), equals or regex."),
+        flag("count", "Prints only the number of records."),
+        text("group-by", "field", "Counts by a JSON field of the value, or by _key, _topic or _partition."),
         flag("keys", "Prints the key and a tab before each value."),
         flag("headers", "Prints the headers and a tab before each record."),
         flag("raw", "Prints the bytes as they are, without their schemas."),
         flag("json", "Prints JSON."),
+        text("format", "name", "text (the default), json, or dump, from which produce restores the records."),
+        text("key-format", "name", "Prints keys too, in a format of --value-format. Java's Long is int64."),
+        text(
+            "value-format",
+            "name",
+            "Reads values as auto, text, json, hex, msgpack, int16, int32, int64, float32, float64, avro, protobuf or json_schema.",
+        ),
+        text(
+            "encoding",
+            "name",
+            "The encoding of text without a schema, such as gbk. It is printed as UTF-8.",
+        ),
         services::REGISTRY_OPTION,
         text("bootstrap-server", "host:port,…", "The brokers to connect to."),
         text("command-config", "file", "Properties of the client."),
@@ -45,19 +71,24 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "orders --last 10 --follow --keys",
         "orders --since 2h --until 1h --json",
         "orders --partition 0 --offset 42 --max 1",
+        "orders returns --search tea --key-format int64",
+        "--pattern 'orders.*' --filter 'amount > 100' --group-by country",
+        "orders --format dump > orders.dump.jsonl",
     ],
 };
 
 /// rpk and kcat also take `-5`, `end` and times there.
 const OFFSET_ADVICE: &str = "--offset takes one offset, from 0. For the newest records use --last COUNT, for only new \
                              ones --last 0 --follow, and for a time --since.";
+const NO_MATCH: &str =
+    "No topic that you may see matches --pattern. It must match a whole name, like 'orders.*'.";
 
 /// What is read after the present end.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Follow {
     Nothing,
     Partitions,
-    /// Also the partitions that are added later.
+    /// Also the partitions and matching topics that are added later.
     Topic,
 }
 
@@ -66,10 +97,21 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 }
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
-    for names in [["follow", "until"], ["offset", "since"], ["raw", "schema-registry-url"]] {
+    for names in [
+        ["follow", "until"],
+        ["offset", "since"],
+        ["raw", "schema-registry-url"],
+        ["topic", "pattern"],
+        ["pattern", "partition"],
+        ["json", "format"],
+    ] {
         parsed.at_most_one(&names)?;
     }
-    let topic = parsed.required("topic")?;
+    for name in ["follow", "keys", "headers"] {
+        parsed.at_most_one(&["count", name])?;
+        parsed.at_most_one(&["group-by", name])?;
+    }
+    let topics = Topics::new(parsed)?;
     let number = |text: &str| text.parse().map_err(|_| crate::options::cannot_parse("partition", text));
     let wanted: Vec<i32> = parsed.values("partition").into_iter().map(number).collect::<Result<_, _>>()?;
     let since = time_option(parsed, "since")?;
@@ -80,7 +122,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let offset = parsed.number::<u64>("offset").map_err(|_| ToolExit::error(OFFSET_ADVICE))?;
     let offset = offset.map(|offset| i64::try_from(offset).unwrap_or(i64::MAX));
     let last = parsed.number::<usize>("last")?;
-    let max = parsed.number::<u64>("max")?;
+    let mut printer = Printer::new(parsed, View::new(parsed, topics.clone())?)?;
     let follow = match (parsed.has("follow"), wanted.is_empty()) {
         (false, _) => Follow::Nothing,
         (true, false) => Follow::Partitions,
@@ -89,13 +131,28 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let properties = connecting::record_client_properties(parsed)?;
     connecting::block_on(async {
         let admin = crate::admin::connect_to(connecting::admin_cluster(&properties)?, "metadata").await?;
-        let partitions = topics::chosen_partitions(&admin, topic, &wanted).await?;
-        let mut printer = Printer::new(parsed, services::registry_of_cluster(parsed, &admin).await, max)?;
-        let mut reader = Reader::new(admin, properties, topic, since, offset);
+        let partitions = topics.chosen_partitions(&admin, &wanted).await?;
+        if partitions.is_empty() {
+            if follow == Follow::Nothing {
+                return Err(ToolExit::error(NO_MATCH));
+            }
+            eprintln!("WARN {NO_MATCH}");
+        }
+        match services::registry_of_cluster(parsed, &admin).await {
+            Err(error) if parsed.has("schema-registry-url") => return Err(error),
+            registry => printer.view.set_registry(registry),
+        }
+        let mut reader = Reader::new(admin, properties, topics, since, offset);
         let starts = reader.offsets(&partitions, since.unwrap_or(EARLIEST)).await?;
         let ends = reader.offsets(&partitions, until.unwrap_or(LATEST)).await?;
         if let Some(offset) = offset {
-            warn_if_outside(offset, &partitions, &starts, &reader.offsets(&partitions, LATEST).await?);
+            warn_if_outside(
+                offset,
+                &reader.topics,
+                &partitions,
+                &starts,
+                &reader.offsets(&partitions, LATEST).await?,
+            );
         }
         // A start beyond the end would send a follower back to the partition's beginning.
         let range = |(start, end): (i64, i64)| start.max(offset.unwrap_or(0).min(end))..end;
@@ -104,13 +161,20 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             outcome = print(&mut reader, ranges, last, follow, &mut printer) => outcome,
             stop = interrupted() => Err(stop),
         };
-        printer.flush().and(outcome)
+        printer.finish(outcome)
     })
 }
 
 /// Without this, `--offset 42 --max 1` would print another record, or none, and not say why.
-fn warn_if_outside(offset: i64, partitions: &[i32], starts: &[i64], ends: &[i64]) {
+fn warn_if_outside(
+    offset: i64,
+    topics: &Topics,
+    partitions: &[TopicPartition],
+    starts: &[i64],
+    ends: &[i64],
+) {
     for ((partition, &start), &end) in partitions.iter().zip(starts).zip(ends) {
+        let partition = topics.label(partition);
         if offset < start {
             eprintln!(
                 "WARN Partition {partition} begins at offset {start}. The records before it are deleted."
@@ -135,6 +199,7 @@ async fn print(
         // Without this, a record that was just written would seem to be lost.
         if follow == Follow::Nothing {
             for (partition, offset) in shortened {
+                let partition = reader.topics.label(&partition);
                 eprintln!(
                     "WARN Partition {partition} has an open transaction at offset {offset}. The records from there on \
                      are left out until it ends."
@@ -143,7 +208,8 @@ async fn print(
         }
     }
     if let Some(count) = last {
-        if !printer.print(reader.newest(&ranges, count).await?)? {
+        let newest = reader.newest(&ranges, count, &mut |record| printer.view.selects(record)).await?;
+        if !printer.print(newest)? {
             return Ok(());
         }
         for range in ranges.values_mut() {
@@ -156,8 +222,8 @@ async fn print(
         }
     }
     let take = |records: Vec<_>| {
-        // On a quiet topic, no write would tell a follower that `| head -1` has ended.
-        if follow != Follow::Nothing && records.is_empty() {
+        // On a quiet topic or without matches, no write would tell a follower that `| head -1` has ended.
+        if follow != Follow::Nothing {
             printer::check_output()?;
         }
         printer.print(records)

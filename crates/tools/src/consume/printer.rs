@@ -1,149 +1,137 @@
-//! Prints records as lines of text or of JSON.
+//! Prints the selected records as lines of text, of JSON or of a dump, or counts them.
 
-use std::collections::BTreeSet;
 use std::io::{self, BufWriter, ErrorKind, IsTerminal, Stdout, Write};
 
-use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
-use barnabas_schema_client::{Error, Format, Registry, SchemaId};
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use client::ConsumerRecord;
+use record_files::dump;
+use record_view::{Counts, Decoder, Place, Record, unquoted};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde_json::{Value, json};
 
+use super::view::{Content, View};
+use crate::ToolExit;
 use crate::options::Parsed;
-use crate::{ToolExit, tool_exit};
+use crate::output::{self, say};
 
-const UNKNOWN_IDS_MAX: usize = 1000;
-
-/// A key, a value, or the value of a header.
-enum Content<'a> {
-    Null,
-    Bytes(&'a [u8]),
-    /// The JSON that a schema has given.
-    Decoded(String),
+enum Output {
+    Records,
+    Dump(dump::Writer),
+    Counts(Counts),
 }
 
 pub struct Printer {
+    pub view: View,
+    output: Output,
     out: BufWriter<Stdout>,
     is_terminal: bool,
     as_json: bool,
     with_keys: bool,
     with_headers: bool,
-    is_raw: bool,
-    /// The error matters only once a record names a schema.
-    registry: Result<Option<Registry>, ToolExit>,
-    /// The ids that the registry does not have, so that it is asked once.
-    unknown: Vec<SchemaId>,
-    warnings: BTreeSet<&'static str>,
     records_left: u64,
 }
 
 impl Printer {
-    pub fn new(
-        parsed: &Parsed,
-        registry: Result<Option<Registry>, ToolExit>,
-        max: Option<u64>,
-    ) -> Result<Printer, ToolExit> {
-        if parsed.has("schema-registry-url") {
-            registry.as_ref().map_err(ToolExit::clone)?;
-        }
+    pub fn new(parsed: &Parsed, view: View) -> Result<Printer, ToolExit> {
+        let format = parsed.value("format")?.unwrap_or("text");
+        let is_count = parsed.has("count") || parsed.has("group-by");
+        let output = match format {
+            "text" | "json" if is_count => {
+                Output::Counts(Counts::new(parsed.value("group-by")?).map_err(ToolExit::error)?)
+            }
+            "text" | "json" => Output::Records,
+            "dump" if is_count => return Err(ToolExit::error("A count has the formats text and json.")),
+            "dump" => Output::Dump(dump::Writer::default()),
+            _ => {
+                return Err(ToolExit::error(
+                    "--format takes text, json or dump. For more in a text line, use --keys or --headers.",
+                ));
+            }
+        };
         Ok(Printer {
+            view,
+            output,
             out: BufWriter::with_capacity(64 << 10, io::stdout()),
             is_terminal: io::stdout().is_terminal(),
-            as_json: parsed.has("json"),
-            with_keys: parsed.has("keys"),
+            as_json: parsed.has("json") || format == "json",
+            with_keys: parsed.has("keys") || parsed.has("key-format"),
             with_headers: parsed.has("headers"),
-            is_raw: parsed.has("raw"),
-            registry,
-            unknown: Vec::new(),
-            warnings: BTreeSet::new(),
-            records_left: max.unwrap_or(u64::MAX),
+            records_left: parsed.number("max")?.unwrap_or(u64::MAX),
         })
     }
 
     /// Returns whether more records are wanted.
     pub fn print(&mut self, records: Vec<ConsumerRecord>) -> Result<bool, ToolExit> {
-        for record in records.iter().take(usize::try_from(self.records_left).unwrap_or(usize::MAX)) {
-            let key = match self.as_json || self.with_keys {
-                true => self.content(record, record.key.as_deref(), KEY_HEADER)?,
-                false => Content::Null,
-            };
-            let value = self.content(record, record.value.as_deref(), VALUE_HEADER)?;
-            let written = match self.as_json {
-                true => writeln!(self.out, "{}", json_line(record, &key, &value)),
-                false => self.write_text(record, &key, &value),
-            };
-            written.map_err(cannot_write)?;
-            self.records_left -= 1;
+        for record in &records {
+            if self.records_left > 0 && self.view.selects(record)? {
+                self.take(record)?;
+                self.records_left -= 1;
+            }
         }
-        self.flush()?;
+        self.out.flush().map_err(cannot_write)?;
         Ok(self.records_left > 0)
     }
 
-    pub fn flush(&mut self) -> Result<(), ToolExit> {
-        self.out.flush().map_err(cannot_write)
+    /// Ends the output. A read that has failed or was interrupted prints no count.
+    pub fn finish(mut self, outcome: Result<(), ToolExit>) -> Result<(), ToolExit> {
+        self.out.flush().map_err(cannot_write).and(outcome)?;
+        if let Output::Counts(counts) = &self.output {
+            print_counts(counts, self.as_json);
+        }
+        Ok(())
     }
 
-    fn content<'a>(
-        &mut self,
-        record: &'a ConsumerRecord,
-        bytes: Option<&'a [u8]>,
-        header: &str,
-    ) -> Result<Content<'a>, ToolExit> {
-        let Some(bytes) = bytes else { return Ok(Content::Null) };
-        let header =
-            record.headers.iter().rfind(|one| one.key == header).and_then(|one| one.value.as_deref());
-        let may_be_framed = !self.is_raw && (header.is_some() || bytes.first() == Some(&0));
-        // Small numbers look like the id 0, which no schema has.
-        let framed = may_be_framed.then(|| Framed::read(header, bytes).ok()).flatten();
-        let Some(framed) = framed.filter(|framed| !matches!(framed.id, SchemaId::Id(..=0))) else {
-            return Ok(Content::Bytes(bytes));
-        };
-        let outcome = match &self.registry {
-            Ok(Some(_)) if self.unknown.contains(&framed.id) => return Ok(Content::Bytes(bytes)),
-            Ok(Some(registry)) => decode(registry, &framed, &record.topic),
-            Ok(None) => {
-                self.warn("seems to have a schema", record, "To decode it, give --schema-registry-url");
-                return Ok(Content::Bytes(bytes));
+    fn take(&mut self, record: &ConsumerRecord) -> Result<(), ToolExit> {
+        let decoder = self.view.decoder(&record.topic);
+        match &mut self.output {
+            Output::Records => self.write_record(record, &decoder),
+            Output::Dump(writer) => {
+                let mut line = Vec::new();
+                writer.write(&decoder.for_dump(&Record::of_consumer(record)), &mut line);
+                self.view.report(record, &decoder)?;
+                self.out.write_all(&line).map_err(cannot_write)
             }
-            Err(stop) => return Err(stop.clone()),
-        };
-        match outcome {
-            Ok(json) => return Ok(Content::Decoded(json)),
-            Err(error) if error.is_not_found() => {
-                if self.unknown.len() < UNKNOWN_IDS_MAX {
-                    self.unknown.push(framed.id);
-                }
-                self.warn("names an unknown schema, and is printed as it is", record, &error.to_string());
+            Output::Counts(counts) => {
+                counts.add(Record::of_consumer(record), &decoder).map_err(ToolExit::error)?;
+                self.view.report(record, &decoder)
             }
-            Err(Error::Value(reason)) => {
-                self.warn("does not fit its schema, and is printed as it is", record, &reason)
-            }
-            Err(error) => return Err(error.into()),
         }
-        tool_exit::note_failure();
-        Ok(Content::Bytes(bytes))
     }
 
-    /// Prints each kind of warning once.
-    fn warn(&mut self, kind: &'static str, record: &ConsumerRecord, detail: &str) {
-        if self.warnings.insert(kind) {
-            eprintln!("WARN Offset {} of partition {} {kind}. {detail}", record.offset, record.partition);
+    fn write_record(&mut self, record: &ConsumerRecord, decoder: &Decoder) -> Result<(), ToolExit> {
+        let [of_key, of_value] = Record::of_consumer(record).places();
+        let key = match self.as_json || self.with_keys {
+            true => self.view.content(record, decoder, record.key.as_deref(), of_key),
+            false => Content::Null,
+        };
+        let value = self.view.content(record, decoder, record.value.as_deref(), of_value);
+        let mut headers = Vec::new();
+        if self.as_json || self.with_headers {
+            for header in &record.headers {
+                let content = self.view.content(record, decoder, header.value.as_deref(), Place::Header);
+                headers.push((header.key.as_str(), content));
+            }
         }
+        self.view.report(record, decoder)?;
+        let written = match self.as_json {
+            true => writeln!(self.out, "{}", json_line(record, &headers, &key, &value)),
+            false => self.write_text(&headers, &key, &value),
+        };
+        written.map_err(cannot_write)
     }
 
     fn write_text(
         &mut self,
-        record: &ConsumerRecord,
+        headers: &[(&str, Content<'_>)],
         key: &Content<'_>,
         value: &Content<'_>,
     ) -> io::Result<()> {
         if self.with_headers {
-            for (index, header) in record.headers.iter().enumerate() {
+            for (index, (name, content)) in headers.iter().enumerate() {
                 self.out.write_all(if index > 0 { b"," } else { b"" })?;
-                self.write(&Content::Bytes(header.key.as_bytes()), "=")?;
-                self.write(&header.value.as_deref().map_or(Content::Null, Content::Bytes), "")?;
+                self.write(&Content::Bytes(name.as_bytes()), "=")?;
+                self.write(content, "")?;
             }
             self.out.write_all(b"\t")?;
         }
@@ -157,7 +145,8 @@ impl Printer {
         let bytes = match content {
             Content::Null => b"null",
             Content::Bytes(bytes) => *bytes,
-            Content::Decoded(json) => json.as_bytes(),
+            Content::Text(text) => text.as_bytes(),
+            Content::Json(json) => json.as_bytes(),
         };
         if !self.is_terminal {
             self.out.write_all(bytes)?;
@@ -187,26 +176,41 @@ pub fn check_output() -> Result<(), ToolExit> {
 fn cannot_write(error: io::Error) -> ToolExit {
     match error.kind() {
         // The reader has seen enough, as with `| head`.
-        ErrorKind::BrokenPipe => ToolExit::Code(crate::output::SIGPIPE_EXIT_CODE),
+        ErrorKind::BrokenPipe => ToolExit::Code(output::SIGPIPE_EXIT_CODE),
         _ => ToolExit::error(format!("Cannot write to standard output: {error}")),
     }
 }
 
-fn decode(registry: &Registry, framed: &Framed<'_>, topic: &str) -> Result<String, Error> {
-    let stored = registry.schema(framed.id, topic)?;
-    let (message, payload) = framed.payload(stored.schema.format())?;
-    let value = stored.schema.decode_readable(payload, &message)?;
-    Ok(match stored.schema.format() {
-        // The text keeps all digits of its numbers.
-        Format::Json => crate::produce::compact(&String::from_utf8_lossy(payload)),
-        _ => value.to_string(),
-    })
+fn print_counts(counts: &Counts, as_json: bool) {
+    let Some(groups) = counts.groups() else {
+        let total = json!(counts.total());
+        return say!("{}", if as_json { json!({ "count": total }) } else { total });
+    };
+    if matches!(groups[..], [("null", _)]) {
+        eprintln!("WARN No record has a value in the field of --group-by. Check its spelling and its case.");
+    }
+    if as_json {
+        for (value, count) in groups {
+            say!("{{\"value\":{value},\"count\":{count}}}");
+        }
+        return;
+    }
+    // `output::table` would pad each line to the longest value.
+    let width = counts.total().to_string().len().max("COUNT".len());
+    say!("{:width$}  VALUE", "COUNT");
+    for (value, count) in groups {
+        say!("{count:<width$}  {}", unquoted(value).replace(char::is_control, "?"));
+    }
 }
 
-fn json_line(record: &ConsumerRecord, key: &Content<'_>, value: &Content<'_>) -> String {
-    let header = |header: &client::Header| {
-        let value = header.value.as_deref().map_or(Content::Null, Content::Bytes);
-        format!("{{\"name\":{},{}}}", json!(header.key), member("value", &value))
+fn json_line(
+    record: &ConsumerRecord,
+    headers: &[(&str, Content<'_>)],
+    key: &Content<'_>,
+    value: &Content<'_>,
+) -> String {
+    let header = |(name, content): &(&str, Content<'_>)| {
+        format!("{{\"name\":{},{}}}", json!(name), member("value", content))
     };
     format!(
         "{{\"topic\":{},\"partition\":{},\"offset\":{},\"timestamp\":{},{},{},\"headers\":[{}]}}",
@@ -216,7 +220,7 @@ fn json_line(record: &ConsumerRecord, key: &Content<'_>, value: &Content<'_>) ->
         record.timestamp,
         member("key", key),
         member("value", value),
-        record.headers.iter().map(header).collect::<Vec<_>>().join(",")
+        headers.iter().map(header).collect::<Vec<_>>().join(",")
     )
 }
 
@@ -224,7 +228,8 @@ fn json_line(record: &ConsumerRecord, key: &Content<'_>, value: &Content<'_>) ->
 fn member(name: &str, content: &Content<'_>) -> String {
     match content {
         Content::Null => format!("\"{name}\":null"),
-        Content::Decoded(json) => format!("\"{name}\":{json}"),
+        Content::Text(text) => format!("\"{name}\":{}", json!(text)),
+        Content::Json(json) => format!("\"{name}\":{json}"),
         Content::Bytes(bytes) => match std::str::from_utf8(bytes) {
             Ok(text) => format!("\"{name}\":{}", Value::from(text)),
             Err(_) => format!("\"{name}_base64\":\"{}\"", BASE64_STANDARD.encode(bytes)),

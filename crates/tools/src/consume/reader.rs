@@ -1,12 +1,13 @@
-//! Reads ranges of offsets from the partitions of a topic.
+//! Reads ranges of offsets from the partitions of topics.
 
-use std::collections::{BTreeMap, BinaryHeap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use client::{Consumer, ConsumerOptions, ConsumerRecord, ErrorCode, LATEST, Properties, TopicPartition};
+use client::{Consumer, ConsumerOptions, ConsumerRecord, LATEST, Properties, TopicPartition};
 
+use super::topics::Topics;
 use crate::admin::Admin;
 use crate::{ToolExit, connecting, read_failures};
 
@@ -20,12 +21,14 @@ const STALL_WARNING: Duration = Duration::from_secs(5);
 const METADATA_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The offsets to read, by partition. A range that ends at `i64::MAX` is followed.
-pub type Ranges = BTreeMap<i32, Range<i64>>;
+pub type Ranges = BTreeMap<TopicPartition, Range<i64>>;
+/// The last records of each partition.
+type Tails = BTreeMap<TopicPartition, VecDeque<ConsumerRecord>>;
 
 pub struct Reader {
     admin: Admin,
     properties: Properties,
-    topic: Arc<str>,
+    pub topics: Topics,
     /// Producers set timestamps, so an older record can follow the first one from this time.
     since: Option<i64>,
     /// A follower skips the records before this offset, which may be beyond the end.
@@ -36,7 +39,7 @@ impl Reader {
     pub fn new(
         admin: Admin,
         mut properties: Properties,
-        topic: &str,
+        topics: Topics,
         since: Option<i64>,
         offset: Option<i64>,
     ) -> Reader {
@@ -46,15 +49,11 @@ impl Reader {
         // A follower would bring a deleted topic back.
         properties.insert("allow.auto.create.topics".to_owned(), "false".to_owned());
         properties.entry("isolation.level".to_owned()).or_insert_with(|| "read_committed".to_owned());
-        Reader { admin, properties, topic: topic.into(), since, first_offset: offset.unwrap_or(0) }
-    }
-
-    fn partition(&self, partition: i32) -> TopicPartition {
-        TopicPartition { topic: Arc::clone(&self.topic), partition }
+        Reader { admin, properties, topics, since, first_offset: offset.unwrap_or(0) }
     }
 
     /// The first offset of each partition from this time on, or else its end.
-    pub async fn offsets(&self, partitions: &[i32], timestamp: i64) -> Result<Vec<i64>, ToolExit> {
+    pub async fn offsets(&self, partitions: &[TopicPartition], timestamp: i64) -> Result<Vec<i64>, ToolExit> {
         // The ends come first. A record that arrives between the two requests is then found by its time.
         let ends = self.list_offsets(partitions, LATEST).await?;
         if timestamp == LATEST {
@@ -64,13 +63,21 @@ impl Reader {
         Ok(found.into_iter().zip(ends).map(|(offset, end)| if offset < 0 { end } else { offset }).collect())
     }
 
-    async fn list_offsets(&self, partitions: &[i32], timestamp: i64) -> Result<Vec<i64>, ToolExit> {
-        let wanted: Vec<_> = partitions.iter().map(|number| (self.partition(*number), timestamp)).collect();
+    async fn list_offsets(
+        &self,
+        partitions: &[TopicPartition],
+        timestamp: i64,
+    ) -> Result<Vec<i64>, ToolExit> {
+        let wanted: Vec<_> = partitions.iter().map(|partition| (partition.clone(), timestamp)).collect();
         let found = read_failures::offsets(&self.admin, &wanted).await?;
         let offset = |(partition, _): &(TopicPartition, i64)| match found.get(partition) {
             Some(Ok(offset)) => Ok(*offset),
-            Some(Err(error)) => Err(ToolExit::error(format!("Partition {}: {error}", partition.partition))),
-            None => Err(ToolExit::error(format!("Partition {} has no offsets.", partition.partition))),
+            Some(Err(error)) => {
+                Err(ToolExit::error(format!("Partition {}: {error}", self.topics.label(partition))))
+            }
+            None => {
+                Err(ToolExit::error(format!("Partition {} has no offsets.", self.topics.label(partition))))
+            }
         };
         wanted.iter().map(offset).collect()
     }
@@ -80,15 +87,15 @@ impl Reader {
     pub async fn end_before_open_transactions(
         &self,
         ranges: &mut Ranges,
-    ) -> Result<Vec<(i32, i64)>, ToolExit> {
+    ) -> Result<Vec<(TopicPartition, i64)>, ToolExit> {
         let mut shortened = Vec::new();
         let isolation = ConsumerOptions::from_properties(&self.properties)?.config.isolation_level;
-        let wanted: Vec<_> = ranges.keys().map(|number| (self.partition(*number), LATEST)).collect();
+        let wanted: Vec<_> = ranges.keys().map(|partition| (partition.clone(), LATEST)).collect();
         for (partition, listed) in client::list_offsets(&self.admin.cluster, isolation, &wanted).await {
-            if let Some(range) = ranges.get_mut(&partition.partition) {
+            if let Some(range) = ranges.get_mut(&partition) {
                 let stable = listed?.offset;
                 if stable < range.end && !range.is_empty() {
-                    shortened.push((partition.partition, stable));
+                    shortened.push((partition, stable));
                 }
                 range.end = range.end.min(stable);
             }
@@ -97,22 +104,25 @@ impl Reader {
         Ok(shortened)
     }
 
-    /// Follows the partitions that the topic has gained, from their starts. Fails if the topic is deleted.
+    /// Follows new partitions and topics from their starts. Fails if a named topic is deleted.
     async fn add_new_partitions(&self, consumer: &mut Consumer, ranges: &mut Ranges) -> Result<(), ToolExit> {
-        let lookup = crate::consumer_groups::partitions_of(&self.admin, &self.topic);
-        match tokio::time::timeout(METADATA_INTERVAL, lookup).await {
-            Ok(Ok(partitions)) => {
-                for number in partitions {
-                    ranges.entry(number).or_insert(0..i64::MAX);
-                }
-                consumer.reassign(ranges.keys().map(|number| self.partition(*number)));
+        let lookup = tokio::time::timeout(METADATA_INTERVAL, self.topics.current_partitions(&self.admin));
+        // The consumer reports a cluster that is down.
+        let Ok(Ok(partitions)) = lookup.await else { return Ok(()) };
+        let existing: BTreeSet<_> = partitions.iter().map(|partition| &partition.topic).collect();
+        let followed: BTreeSet<_> = ranges.keys().map(|partition| &partition.topic).collect();
+        for topic in followed.difference(&existing) {
+            let text = format!("The topic {topic} was deleted.");
+            match self.topics {
+                Topics::Named(_) => return Err(ToolExit::error(text)),
+                Topics::Matching(_) => eprintln!("WARN {text}"),
             }
-            Ok(Err(error)) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => {
-                return Err(ToolExit::error(format!("The topic {} was deleted.", self.topic)));
-            }
-            // The consumer reports a cluster that is down.
-            _ => {}
         }
+        ranges.retain(|partition, _| existing.contains(&partition.topic));
+        for partition in partitions {
+            ranges.entry(partition).or_insert(0..i64::MAX);
+        }
+        consumer.reassign(ranges.keys().cloned());
         Ok(())
     }
 
@@ -126,22 +136,27 @@ impl Reader {
         ranges.retain(|_, range| !range.is_empty());
         let options = ConsumerOptions::from_properties(&self.properties)?;
         let mut consumer = Consumer::with_options(connecting::logging_cluster(&self.properties)?, options);
-        consumer.assign(ranges.keys().map(|number| self.partition(*number)));
-        for (number, range) in &ranges {
-            consumer.seek(&self.partition(*number), range.start);
+        consumer.assign(ranges.keys().cloned());
+        for (partition, range) in &ranges {
+            consumer.seek(partition, range.start);
         }
         let mut progress_at = Instant::now();
         let mut has_warned = false;
         let mut metadata_at = Instant::now();
-        while !ranges.is_empty() {
+        while adds_partitions || !ranges.is_empty() {
             if adds_partitions && metadata_at.elapsed() > METADATA_INTERVAL {
                 self.add_new_partitions(&mut consumer, &mut ranges).await?;
                 metadata_at = Instant::now();
             }
+            // A pattern may match no topic yet.
+            if ranges.is_empty() {
+                tokio::time::sleep(POLL_TIMEOUT).await;
+                continue;
+            }
             let mut records = consumer.poll(POLL_TIMEOUT).await?;
             let has_progress = !records.is_empty();
             records.retain(|record| {
-                ranges.get(&record.partition).is_some_and(|range| range.contains(&record.offset))
+                ranges.get(&partition_of(record)).is_some_and(|range| range.contains(&record.offset))
                     && record.offset >= self.first_offset
                     && self.since.is_none_or(|since| record.timestamp >= since)
             });
@@ -151,20 +166,22 @@ impl Reader {
             if has_progress {
                 progress_at = Instant::now();
             }
-            ranges.retain(|number, range| {
-                let partition = self.partition(*number);
+            ranges.retain(|partition, range| {
                 // An open transaction keeps a reader of committed records from reaching the end.
-                let is_done = consumer.position(&partition).is_some_and(|position| position >= range.end)
-                    || range.end != i64::MAX && consumer.lag(&partition).is_some_and(|lag| lag <= 0);
+                let is_done = consumer.position(partition).is_some_and(|position| position >= range.end)
+                    || range.end != i64::MAX && consumer.lag(partition).is_some_and(|lag| lag <= 0);
                 if is_done {
-                    consumer.pause(&partition, true);
+                    consumer.pause(partition, true);
                 }
                 !is_done
             });
             if progress_at.elapsed() < STALL_WARNING {
                 continue;
             }
-            let Some((number, _)) = ranges.iter().find(|(_, range)| range.end != i64::MAX) else { continue };
+            let Some((partition, _)) = ranges.iter().find(|(_, range)| range.end != i64::MAX) else {
+                continue;
+            };
+            let number = self.topics.label(partition);
             if !std::mem::replace(&mut has_warned, true) {
                 eprintln!(
                     "WARN Still waiting for partition {number}. To see why, use: barnabas cluster status"
@@ -179,35 +196,44 @@ impl Reader {
         Ok(())
     }
 
-    /// The newest records of all ranges together, the oldest first.
-    pub async fn newest(&mut self, ranges: &Ranges, count: usize) -> Result<Vec<ConsumerRecord>, ToolExit> {
-        let mut tails: BTreeMap<i32, VecDeque<ConsumerRecord>> = BTreeMap::new();
+    /// The newest selected records of all ranges together, the oldest first.
+    pub async fn newest(
+        &mut self,
+        ranges: &Ranges,
+        count: usize,
+        selects: &mut dyn FnMut(&ConsumerRecord) -> Result<bool, ToolExit>,
+    ) -> Result<Vec<ConsumerRecord>, ToolExit> {
+        let mut tails: Tails = BTreeMap::new();
         let mut unread = ranges.clone();
-        // Compaction and transactions leave offsets without records, so the window grows until it has enough.
+        // Filters, compaction and transactions leave offsets without records, so the window grows until it has enough.
         let mut window = i64::try_from(count).unwrap_or(i64::MAX);
         while count > 0 && !unread.is_empty() {
             let mut windows = Ranges::new();
-            for (number, range) in &mut unread {
+            for (partition, range) in &mut unread {
                 let start = range.end.saturating_sub(window).max(range.start);
-                windows.insert(*number, start..range.end);
+                windows.insert(partition.clone(), start..range.end);
                 range.end = start;
             }
-            let mut earlier: BTreeMap<i32, VecDeque<ConsumerRecord>> = BTreeMap::new();
+            let mut earlier: Tails = BTreeMap::new();
             let keep = |records: Vec<ConsumerRecord>| {
-                for record in records {
-                    let kept = earlier.entry(record.partition).or_default();
+                for mut record in records {
+                    if !selects(&record)? {
+                        continue;
+                    }
+                    detach(&mut record);
+                    let kept = earlier.entry(partition_of(&record)).or_default();
                     kept.push_back(record);
                     kept.drain(..kept.len().saturating_sub(count));
                 }
                 Ok(true)
             };
             self.read(windows, false, keep).await?;
-            for (number, mut records) in earlier {
-                records.extend(tails.remove(&number).unwrap_or_default());
-                tails.insert(number, records);
+            for (partition, mut records) in earlier {
+                records.extend(tails.remove(&partition).unwrap_or_default());
+                tails.insert(partition, records);
             }
-            unread.retain(|number, range| {
-                !range.is_empty() && tails.get(number).map_or(0, VecDeque::len) < count
+            unread.retain(|partition, range| {
+                !range.is_empty() && tails.get(partition).map_or(0, VecDeque::len) < count
             });
             window = window.saturating_mul(8);
         }
@@ -215,11 +241,23 @@ impl Reader {
     }
 }
 
+pub fn partition_of(record: &ConsumerRecord) -> TopicPartition {
+    TopicPartition { topic: Arc::clone(&record.topic), partition: record.partition }
+}
+
+/// Copies the bytes of a record. Each rare match would otherwise keep its whole fetch in memory.
+fn detach(record: &mut ConsumerRecord) {
+    let headers = record.headers.iter_mut().map(|header| &mut header.value);
+    for bytes in [&mut record.key, &mut record.value].into_iter().chain(headers).flatten() {
+        *bytes = bytes::Bytes::copy_from_slice(bytes);
+    }
+}
+
 /// Takes records from the ends by their timestamps. Each partition keeps its order, whatever they are.
-fn merge(mut tails: BTreeMap<i32, VecDeque<ConsumerRecord>>, count: usize) -> Vec<ConsumerRecord> {
+fn merge(mut tails: Tails, count: usize) -> Vec<ConsumerRecord> {
     let rank =
-        |tail: &VecDeque<ConsumerRecord>| tail.back().map(|record| (record.timestamp, record.partition));
-    let mut ends: BinaryHeap<(i64, i32)> = tails.values().filter_map(rank).collect();
+        |tail: &VecDeque<ConsumerRecord>| tail.back().map(|record| (record.timestamp, partition_of(record)));
+    let mut ends: BinaryHeap<(i64, TopicPartition)> = tails.values().filter_map(rank).collect();
     let mut merged = Vec::new();
     while merged.len() < count
         && let Some(tail) = ends.pop().and_then(|(_, partition)| tails.get_mut(&partition))

@@ -10,11 +10,8 @@ const ADVICE: &[(&str, &[&str], &str)] = &[
     ("consume", &["-g", "-G", "--group"], "It joins no group. Use barnabas console-consumer --group"),
     ("consume", &["-n", "-c", "--num", "--max-messages"], "Use --max, or --last for the newest records"),
     ("consume", &["-o"], "Use --offset, --last or --since"),
-    (
-        "consume",
-        &["-f", "-J", "--format"],
-        "Use --keys, --headers or --json. To wait for records, use --follow",
-    ),
+    ("consume", &["-f", "-J"], "Use --keys, --headers or --json. To wait for records, use --follow"),
+    ("consume", &["-r", "--regex", "--include"], "Use --pattern"),
     ("consume", &["-p"], "Use --partition"),
     ("consume", &["-t"], "Name the topic without a flag"),
     ("consume", &["-b", "--brokers"], "Use --bootstrap-server"),

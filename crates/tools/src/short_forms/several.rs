@@ -11,7 +11,8 @@ pub fn split(form: &Form, words: &[String]) -> Vec<Vec<String>> {
     let end = first + 1 + words[first + 1..].iter().take_while(is_name).count();
     let with_name = |name: &String| [&words[..first], std::slice::from_ref(name), &words[end..]].concat();
     // Brokers that leave together need one plan, or replicas would move from one of them to the next.
-    if form.noun == "broker" {
+    // Topics that are consumed together share --follow, --max and --count.
+    if matches!(form.noun, "broker" | "consume") {
         return vec![with_name(&words[first..end].join(","))];
     }
     words[first..end].iter().map(with_name).collect()

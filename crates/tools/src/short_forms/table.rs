@@ -24,9 +24,11 @@ pub const FORMS: &[Form] = &[
         &["value", "file", "format", "delimiter", "encoding", "key", "key-field", "key-separator", "tombstone", "header",
           "partition", "subject", "message", "raw", "json", "schema-registry-url"],
     ),
-    form("consume", "", "consume", &["--topic", "{}"]).for_name("TOPIC").about(
-        "Prints the records of a topic up to its end, decoded with their schemas. It joins no group.",
-        &["follow", "last", "max", "since", "until", "partition", "offset", "keys", "headers", "raw", "json", "schema-registry-url"],
+    form("consume", "", "consume", &["--topic", "{}"]).for_name("[TOPIC]...").about(
+        "Prints, searches or counts the records of topics up to their ends, decoded with their schemas. It joins no group.",
+        &["pattern", "follow", "last", "max", "since", "until", "partition", "offset", "filter", "search", "search-key",
+          "search-value", "search-header", "field", "match", "count", "group-by", "keys", "headers", "raw", "json", "format",
+          "key-format", "value-format", "encoding", "schema-registry-url"],
     ),
     form("groups", "list", "groups", &["--list"])
         .about("Lists the groups.", &["group-type", "consumer", "json"]),

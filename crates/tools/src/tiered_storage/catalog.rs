@@ -8,6 +8,7 @@ use types::{TopicIdPartition, Uuid};
 
 use crate::ToolExit;
 use crate::consume::reader::{Ranges, Reader};
+use crate::consume::topics::Topics;
 use crate::jobs::progress_line::ProgressLine;
 
 /// Fewer records are read too quickly for a progress line.
@@ -118,7 +119,13 @@ impl CatalogReader {
         CatalogReader {
             catalog: Catalog::default(),
             admin: admin.clone(),
-            reader: Reader::new(admin.clone(), properties, METADATA_TOPIC, None, None),
+            reader: Reader::new(
+                admin.clone(),
+                properties,
+                Topics::Named(vec![METADATA_TOPIC.to_owned()]),
+                None,
+                None,
+            ),
             topic: topic.map(String::from),
             positions: BTreeMap::new(),
         }
@@ -148,20 +155,23 @@ impl CatalogReader {
             Ok(true)
         };
         self.reader.read(ranges.clone(), false, take).await.map_err(unreadable)?;
-        self.positions.extend(ranges.into_iter().map(|(partition, range)| (partition, range.end)));
+        self.positions.extend(ranges.into_iter().map(|(partition, range)| (partition.partition, range.end)));
         Ok(())
     }
 
     async fn unread(&mut self, partitions: &[i32]) -> Result<Ranges, ToolExit> {
-        let starts = self.reader.offsets(partitions, EARLIEST).await?;
-        let ends = self.reader.offsets(partitions, LATEST).await?;
+        let named = |&partition| client::TopicPartition { topic: METADATA_TOPIC.into(), partition };
+        let partitions: Vec<_> = partitions.iter().map(named).collect();
+        let starts = self.reader.offsets(&partitions, EARLIEST).await?;
+        let ends = self.reader.offsets(&partitions, LATEST).await?;
         let mut ranges = Ranges::new();
-        for ((partition, start), end) in partitions.iter().zip(starts).zip(ends) {
+        for ((partition, start), end) in partitions.into_iter().zip(starts).zip(ends) {
             if start > 0 {
-                self.catalog.trimmed.insert(*partition, start);
+                self.catalog.trimmed.insert(partition.partition, start);
             }
-            let position = self.positions.get(partition).map_or(start, |position| start.max(*position));
-            ranges.insert(*partition, position..end.max(position));
+            let position =
+                self.positions.get(&partition.partition).map_or(start, |position| start.max(*position));
+            ranges.insert(partition, position..end.max(position));
         }
         Ok(ranges)
     }

@@ -5,6 +5,7 @@ mod backup;
 mod commands;
 mod connect;
 mod console;
+mod consume;
 mod http;
 mod mirrors;
 mod mistakes;

@@ -12,7 +12,7 @@ const ORDER: &str = r#"{"type": "record", "name": "Order", "fields": [
 ]}"#;
 
 /// Starts a node, and saves its addresses as the profile `p`.
-fn node_with_profile(user: &User, flags: &str) -> (Node, Value) {
+pub fn node_with_profile(user: &User, flags: &str) -> (Node, Value) {
     let node = user.launch(&format!("barnabas --temporary {flags} > addresses"), 1);
     wait_until(|| user.read("addresses").ends_with('\n'));
     let addresses: Value = user.read("addresses").parse().unwrap();
@@ -21,7 +21,7 @@ fn node_with_profile(user: &User, flags: &str) -> (Node, Value) {
 }
 
 #[track_caller]
-fn run(user: &User, code: i32, line: &str, part: &str) -> String {
+pub fn run(user: &User, code: i32, line: &str, part: &str) -> String {
     user.expect(code, &format!("export BARNABAS_PROFILE=p; {line}"), part)
 }
 

@@ -1,0 +1,71 @@
+//! `consume` with several topics, filters, counts and formats.
+
+use super::records::{node_with_profile, run};
+use super::user::{User, wait_until};
+
+#[test]
+fn topics_are_searched_and_counted_together() {
+    let user = User::new();
+    let (node, _) = node_with_profile(&user, "");
+    let _follower = user.launch("barnabas consume --pattern 'a.' --follow --filter 'n == 4' --profile p", 2);
+    wait_until(|| user.read("2.out").contains("No topic"));
+    run(&user, 0, "barnabas topics create a1 a2 ba1", "");
+    run(&user, 0, r#"printf '{"n":%s}\n' 1 2 2 3 | barnabas produce a1 --header h=x"#, "");
+    run(&user, 0, r#"printf '{"n":%s}\n' 2 4 | barnabas produce a2 --key k"#, "");
+    run(&user, 0, r"printf '\xb1\xb1\xbe\xa9' | barnabas produce ba1 --format binary", "");
+    for (flags, expected) in [
+        ("a1 a2 a1 --count", "6\n"),
+        ("--pattern 'a.' --group-by _topic", "COUNT  VALUE\n4      a1\n2      a2\n"),
+        ("a1 a2 --filter 'n == 2' --group-by n --json", "{\"value\":2,\"count\":3}\n"),
+        ("a1 a2 --filter 'n < 2' --last 1", "{\"n\":1}\n"),
+        ("a1 a2 --search-header h=x --field n --search-value '[3-9]' --match regex --max 1", "{\"n\":3}\n"),
+        ("a1 a2 --search-key K --format dump | grep -c barnabas_dump", "2\n"),
+        ("ba1 --encoding gbk --search 京", "北京\n"),
+    ] {
+        assert_eq!(run(&user, 0, &format!("barnabas consume {flags}"), ""), expected, "{flags}");
+    }
+    run(&user, 0, "barnabas consume a1 --group-by N", "Check its spelling");
+    run(&user, 1, "barnabas consume a1 --value-format int64", "does not have the chosen format");
+    run(&user, 1, "barnabas consume --pattern a", "No topic");
+    run(&user, 1, "barnabas consume a1 --count --follow", "--follow");
+    wait_until(|| user.read("2.out").ends_with("{\"n\":4}\n"));
+    node.stop();
+}
+
+#[test]
+fn a_long_is_not_taken_for_another_topics_schema_id() {
+    let user = User::new();
+    let (node, addresses) = node_with_profile(&user, "--schema-registry");
+    let registry = &addresses["schema_registry"];
+    run(&user, 0, r#"barnabas topics create own own.dlq longs; echo '"long"' > key.avsc"#, "");
+    run(
+        &user,
+        0,
+        &format!("barnabas schemas register own-key --file key.avsc --schema-registry-url {registry}"),
+        "",
+    );
+    let send = |topic: &str, key: &str| {
+        run(
+            &user,
+            0,
+            &format!(r"printf '\0\0\0\0{key}:v' | barnabas produce {topic} --raw --key-separator :"),
+            "",
+        )
+    };
+    // The first does not fit the schema 1, and the second names an unknown one.
+    send("longs", r"\x01\x31\x2d\x00");
+    send("longs", r"\x07\0\0\0");
+    let keys = |topic: &str| run(&user, 0, &format!("barnabas consume {topic} --key-format auto"), "");
+    assert_eq!(keys("longs"), "20000000\tv\n117440512\tv\n");
+    for topic in ["own", "own.dlq", "longs"] {
+        send(topic, r"\x01\x9b\xfc\x5c");
+    }
+    assert_eq!(keys("own"), "-761614\tv\n");
+    assert!(keys("own.dlq").contains("could also be a number"));
+    assert!(keys("longs").contains("26999900\tv\n"));
+    run(&user, 0, "barnabas consume longs --json", r#""key_base64":"AAAAAAGb/Fw=""#);
+    run(&user, 0, "barnabas consume longs --last 1 --key-format avro", "-761614");
+    send("own", r"\x01\x31\x2d\x00");
+    run(&user, 1, "barnabas consume own --keys", "does not fit its schema");
+    node.stop();
+}

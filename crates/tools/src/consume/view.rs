@@ -1,0 +1,212 @@
+//! Selects and decodes records as the flags say, and warns of those that cannot be decoded.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::sync::Arc;
+
+use barnabas_schema_client::Registry;
+use client::ConsumerRecord;
+use record_view::{Conditions, Decoder, Filter, Format, Formats, Notice, Place, Record, Schemas};
+use serde::de::DeserializeOwned;
+
+use super::reader::partition_of;
+use super::topics::Topics;
+use crate::options::Parsed;
+use crate::{ToolExit, tool_exit};
+
+/// A key, a value, or the value of a header.
+pub enum Content<'a> {
+    Null,
+    Bytes(&'a [u8]),
+    Text(Cow<'a, str>),
+    Json(String),
+}
+
+pub struct View {
+    topics: Topics,
+    filter: Filter,
+    formats: Formats,
+    has_key_format: bool,
+    has_value_format: bool,
+    is_raw: bool,
+    schemas: Arc<Schemas>,
+    /// What a user is told if a record names a schema and there is no registry.
+    registry_advice: String,
+    /// Whether records that are not decoded make the result wrong.
+    needs_fields: bool,
+    decoders: BTreeMap<Arc<str>, Rc<Decoder>>,
+    warnings: BTreeSet<&'static str>,
+}
+
+impl View {
+    pub fn new(parsed: &Parsed, topics: Topics) -> Result<View, ToolExit> {
+        let text = |name: &str| parsed.value(name).map(Option::unwrap_or_default);
+        let conditions = Conditions {
+            anywhere: text("search")?,
+            key: text("search-key")?,
+            value: text("search-value")?,
+            header: text("search-header")?,
+            field: text("field")?,
+            expression: text("filter")?,
+            matching: choice(parsed, "match", "contains, equals, regex")?,
+        };
+        let filter = Filter::new(&conditions).map_err(ToolExit::error)?;
+        warn_of_unused(parsed, &filter);
+        Ok(View {
+            topics,
+            needs_fields: !filter.selects_all() || parsed.has("group-by"),
+            filter,
+            formats: Formats {
+                key: choice(parsed, "key-format", Format::NAMES)?,
+                value: choice(parsed, "value-format", Format::NAMES)?,
+                encoding: record_view::encoding(text("encoding")?).map_err(ToolExit::error)?,
+            },
+            has_key_format: parsed.has("key-format"),
+            has_value_format: parsed.has("value-format"),
+            is_raw: parsed.has("raw"),
+            schemas: Arc::default(),
+            registry_advice: "To decode it, give --schema-registry-url".to_owned(),
+            decoders: BTreeMap::new(),
+            warnings: BTreeSet::new(),
+        })
+    }
+
+    pub fn set_registry(&mut self, registry: Result<Option<Registry>, ToolExit>) {
+        if let Err(error) = &registry {
+            self.registry_advice = error.clone().into_message();
+        }
+        self.schemas = Schemas::new(registry.unwrap_or_default(), !self.is_raw);
+    }
+
+    pub fn decoder(&mut self, topic: &Arc<str>) -> Rc<Decoder> {
+        let new = || Rc::new(Decoder::new(topic, self.formats, Arc::clone(&self.schemas)));
+        Rc::clone(self.decoders.entry(Arc::clone(topic)).or_insert_with(new))
+    }
+
+    pub fn selects(&mut self, record: &ConsumerRecord) -> Result<bool, ToolExit> {
+        if self.filter.selects_all() {
+            return Ok(true);
+        }
+        let decoder = self.decoder(&record.topic);
+        let is_selected = self.filter.selects(&Record::of_consumer(record), &decoder);
+        self.filter.check().map_err(ToolExit::error)?;
+        self.report(record, &decoder)?;
+        Ok(is_selected)
+    }
+
+    /// Bytes stay as they are, unless they have a schema or a flag says how to read them. Pipes rely on that.
+    pub fn content<'a>(
+        &mut self,
+        record: &ConsumerRecord,
+        decoder: &Decoder,
+        bytes: Option<&'a [u8]>,
+        place: Place<'_>,
+    ) -> Content<'a> {
+        let Some(bytes) = bytes else { return Content::Null };
+        let has_format = match place {
+            Place::Key { .. } => self.has_key_format,
+            Place::Value { .. } => self.has_value_format,
+            Place::Header => false,
+        };
+        if has_format {
+            let decoded = decoder.decode(bytes, place, usize::MAX);
+            if decoded.is_fallback {
+                self.fail(
+                    "does not have the chosen format",
+                    record,
+                    "It is printed as with the format auto.",
+                );
+            }
+            return match decoded.format {
+                Format::Text | Format::Hex => Content::Text(decoded.text),
+                _ => Content::Json(decoded.json()),
+            };
+        }
+        if !self.is_raw
+            && let Some(json) = decoder.by_schema(bytes, place)
+        {
+            return Content::Json(json);
+        }
+        if let Some(text) = decoder.by_encoding(bytes, place) {
+            return Content::Text(text);
+        }
+        // Keys and headers beside a text are often numbers.
+        if self.formats.encoding.is_some() && matches!(place, Place::Value { .. }) {
+            self.fail("is not text in the chosen encoding", record, "It is printed as it is.");
+        }
+        Content::Bytes(bytes)
+    }
+
+    /// Reports what has gone wrong with the schemas of a record that was just decoded.
+    pub fn report(&mut self, record: &ConsumerRecord, decoder: &Decoder) -> Result<(), ToolExit> {
+        if self.is_raw {
+            return Ok(());
+        }
+        for notice in decoder.take_notices() {
+            match notice {
+                Notice::NoRegistry => {
+                    if self.needs_fields {
+                        tool_exit::note_failure();
+                    }
+                    self.warn("seems to have a schema", record, &self.registry_advice.clone());
+                }
+                Notice::UnknownSchema(reason) => {
+                    self.fail("names an unknown schema, and is taken as it is", record, &reason)
+                }
+                Notice::Mismatch(reason) => {
+                    self.fail("does not fit its schema, and is taken as it is", record, &reason)
+                }
+                Notice::RegistryFailure(error) => return Err(error.into()),
+                Notice::Doubt(doubt) => {
+                    self.warn("is ambiguous without --key-format or --value-format", record, &doubt)
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Warns and goes on, but the exit code will be 1.
+    fn fail(&mut self, kind: &'static str, record: &ConsumerRecord, detail: &str) {
+        tool_exit::note_failure();
+        self.warn(kind, record, detail);
+    }
+
+    /// Prints each kind of warning once.
+    fn warn(&mut self, kind: &'static str, record: &ConsumerRecord, detail: &str) {
+        if self.warnings.insert(kind) {
+            let partition = self.topics.label(&partition_of(record));
+            eprintln!("WARN Offset {} of partition {partition} {kind}. {detail}", record.offset);
+        }
+    }
+}
+
+/// Reads a name that the console's API takes too.
+fn choice<T: DeserializeOwned + Default>(parsed: &Parsed, option: &str, names: &str) -> Result<T, ToolExit> {
+    let Some(name) = parsed.value(option)? else { return Ok(T::default()) };
+    serde_json::from_value(name.into())
+        .map_err(|_| ToolExit::error(format!("--{option} takes one of: {names}.")))
+}
+
+fn warn_of_unused(parsed: &Parsed, filter: &Filter) {
+    let searches = ["search", "search-key", "search-value", "search-header"];
+    for name in searches.into_iter().chain(["field", "filter"]) {
+        if parsed.values(name) == [""] {
+            eprintln!("WARN The option --{name} is empty, and selects all records.");
+        }
+    }
+    if parsed.has("match") && !searches.iter().any(|name| parsed.has(name)) {
+        eprintln!("WARN The option --match has no effect without --{}.", searches.join(" or --"));
+    }
+    if !filter.selects_all() || parsed.has("group-by") {
+        return;
+    }
+    if parsed.has("encoding") && parsed.values("format") == ["dump"] {
+        eprintln!("WARN The option --encoding has no effect: a dump keeps the bytes.");
+    }
+    for name in ["key-format", "value-format", "encoding"] {
+        if parsed.has(name) && parsed.has("count") {
+            eprintln!("WARN The option --{name} has no effect on a count of all records.");
+        }
+    }
+}
