@@ -50,6 +50,16 @@ def test_parquet_files(reader: Reader, machine: Machine) -> None:
     reader.repeat("read_table")
 
 
+@full
+@page("recipes/sql-with-duckdb.md")
+def test_sql_with_duckdb(reader: Reader) -> None:
+    reader.start_node()
+    reader.run("--format dump")
+    reader.install("pip install")
+    reader.save("revenue.sql")
+    reader.run("duckdb.sql")
+
+
 def start_elasticsearch(machine: Machine) -> None:
     group = "org.elasticsearch.distribution.integ-test-zip"
     archive = next(install.maven_archive(group, "elasticsearch", Elasticsearch.version, ".zip").iterdir())
