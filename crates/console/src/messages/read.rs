@@ -242,13 +242,18 @@ pub async fn read_messages(
         );
         return Err(ApiError::new(503, text));
     }
+    let mut file_name = name;
+    if query.is_complete() && is_committed && source.ends_early(&partitions).await? {
+        // A browser shows nothing else of a download.
+        file_name += ".before-open-transaction";
+    }
     let ranges = query.ranges(&source, &partitions, cursor).await?;
     if let Some((partition, range)) = ranges.first() {
         source.check_right(*partition, range.end).await?;
     }
     let (sender, body) = events::body();
     let sink = Sink::new(output, selection.export.head(output), sender.clone());
-    let mut response = response(&topic.name, output, body);
+    let mut response = response(&file_name, output, body);
     let reader = if start == Start::Live {
         let positions = ranges.into_iter().map(|(partition, range)| (partition, range.start)).collect();
         Reader::Live(Live::new(source, selection, positions, follows_all))
@@ -275,12 +280,12 @@ pub async fn read_messages(
     Ok(response)
 }
 
-fn response(topic: &str, output: Output, body: Body) -> Response {
+fn response(name: &str, output: Output, body: Body) -> Response {
     let (content_type, disposition) = match output {
-        Output::Dump => ("application/x-ndjson", format!("attachment; filename=\"{topic}.dump.jsonl\"")),
+        Output::Dump => ("application/x-ndjson", format!("attachment; filename=\"{name}.dump.jsonl\"")),
         Output::Events | Output::Count => ("application/x-ndjson", "inline".to_owned()),
-        Output::Ndjson => ("application/x-ndjson", format!("attachment; filename=\"{topic}.ndjson\"")),
-        Output::Csv => ("text/csv; charset=utf-8", format!("attachment; filename=\"{topic}.csv\"")),
+        Output::Ndjson => ("application/x-ndjson", format!("attachment; filename=\"{name}.ndjson\"")),
+        Output::Csv => ("text/csv; charset=utf-8", format!("attachment; filename=\"{name}.csv\"")),
     };
     let headers =
         [(CONTENT_TYPE, content_type), (CONTENT_DISPOSITION, &disposition), (CACHE_CONTROL, "no-store")];

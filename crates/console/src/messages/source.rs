@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Cluster, Error, IsolationLevel, TopicMetadata, TopicPartition, list_offsets};
+use client::{Cluster, Error, IsolationLevel, LATEST, TopicMetadata, TopicPartition, list_offsets};
 use gateway::{Access, ApiError};
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -24,6 +24,7 @@ const FETCH_WAIT_MS: i32 = 500;
 /// An offset for each partition.
 pub type Offsets = BTreeMap<i32, i64>;
 
+#[derive(Clone)]
 pub struct Source {
     cluster: Cluster,
     topic: Arc<str>,
@@ -90,6 +91,15 @@ impl Source {
                 Err(error) => self.back_off_or_fail(error, deadline).await?,
             }
         }
+    }
+
+    /// Whether an open transaction hides records from this source.
+    pub async fn ends_early(&self, partitions: &[i32]) -> Result<bool, ApiError> {
+        let uncommitted = Source { isolation: IsolationLevel::ReadUncommitted, ..self.clone() };
+        // In this order, records that arrive between the two requests do not count.
+        let high_watermarks = uncommitted.offsets(partitions, LATEST).await?;
+        let ends = self.offsets(partitions, LATEST).await?;
+        Ok(ends.values().zip(high_watermarks.values()).any(|(end, high_watermark)| end < high_watermark))
     }
 
     /// Fails unless the caller may read the topic. Offsets alone need only the right to describe it.

@@ -17,6 +17,7 @@ fn all_matches_are_exported_and_counted() {
         |query: &str| get(query).text.lines().map(|line| line.parse().unwrap()).collect::<Vec<Value>>();
 
     assert_eq!(lines("format=ndjson").len(), 50);
+    assert_eq!(get("format=csv").headers["barnabas-limited-to"], "50");
     let columns = "all=true&filter=is_round&columns=_value%5B%22US%20Gross%22%5D%0Aoffset%0Anone";
     let csv = get(&format!("format=csv&{columns}")).text;
     assert!(

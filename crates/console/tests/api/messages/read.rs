@@ -159,6 +159,8 @@ fn conditions_apply_to_the_decoded_key_value_and_headers() {
 fn transactions_are_respected_and_internal_records_are_decoded() {
     let site = Site::start();
     site.create("t", 1);
+    let dump = || site.get("/topics/t/messages?format=dump");
+    let dump_name = || dump().headers["content-disposition"].to_str().unwrap().to_owned();
     site.runtime.block_on(async {
         let cluster = site.admin.cluster.clone();
         let mut producer =
@@ -168,6 +170,7 @@ fn transactions_are_respected_and_internal_records_are_decoded() {
         for (value, is_committed) in [("kept", true), ("aborted", false), ("last", true)] {
             let mut transaction = producer.begin().await.unwrap();
             transaction.send(record("t", 0, value)).await.unwrap().wait().await.unwrap();
+            assert!(dump_name().contains("t.before-open-transaction.dump"));
             if is_committed {
                 transaction.commit().await.unwrap()
             } else {
@@ -190,6 +193,7 @@ fn transactions_are_respected_and_internal_records_are_decoded() {
     assert_eq!(site.values("t", ""), ["last", "aborted", "kept"]);
     eventually(|| site.values("t", "committed=true") == ["last", "kept"]);
     assert_eq!(site.values("t", "committed=true&from=beginning"), ["kept", "last"]);
+    assert!(dump_name().contains("t.dump") && dump().text.lines().count() == 2);
     refused(&site.get("/topics/t/partitions/0/messages/1"), 404, "no message");
 
     let json = |part: &Value| serde_json::from_str::<Value>(part["text"].as_str().unwrap()).unwrap();
