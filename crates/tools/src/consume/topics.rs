@@ -51,7 +51,13 @@ impl Topics {
         let Topics::Named(names) = self else { return Ok(self.current_partitions(admin).await?) };
         let mut partitions = Vec::new();
         for name in names {
-            let numbers = crate::topics::chosen_partitions(admin, name, wanted).await?;
+            let numbers = match crate::topics::chosen_partitions(admin, name, wanted).await {
+                // A broker's refusal does not say which topic it means.
+                Err(ToolExit::Error(text)) if names.len() > 1 => {
+                    return Err(ToolExit::error(format!("{name}: {text}")));
+                }
+                outcome => outcome?,
+            };
             partitions.extend(
                 numbers
                     .into_iter()
