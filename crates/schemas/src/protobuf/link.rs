@@ -1,6 +1,7 @@
 //! Parses a Protobuf file and links it with its imports. Limits are checked before the libraries see what could harm them.
 
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use prost_reflect::prost_types::{
     DescriptorProto, EnumDescriptorProto, FileDescriptorProto, UninterpretedOption,
@@ -77,7 +78,14 @@ pub(super) fn link(text: &str, imports: &[Import]) -> Result<Protobuf, String> {
             linked
         }
     };
-    Ok(Protobuf { written, linked, flaw, renamed, is_from_descriptor: false })
+    Ok(Protobuf {
+        written,
+        linked,
+        flaw,
+        renamed,
+        is_from_descriptor: false,
+        types_with_wrapper: OnceLock::new(),
+    })
 }
 
 /// Whether the text has the syntax of a file as Confluent's parser sees it.

@@ -14,12 +14,15 @@ mod rounded;
 mod serialized;
 mod size;
 mod text;
+mod unknown_any;
 mod values;
 mod well_known;
 
+use std::sync::OnceLock;
+
 use base64::prelude::{BASE64_STANDARD, Engine};
 use prost_reflect::prost_types::{DescriptorProto, FileDescriptorProto};
-use prost_reflect::{FileDescriptor, MessageDescriptor};
+use prost_reflect::{DescriptorPool, FileDescriptor, MessageDescriptor};
 
 pub(crate) use compare::compare;
 pub(crate) use size::declarations;
@@ -40,6 +43,8 @@ pub(crate) struct Protobuf {
     /// A name that `linked` has in another spelling, because the linker takes it for a duplicate.
     renamed: Option<String>,
     is_from_descriptor: bool,
+    /// A copy of the types, made for the first `Any` of an unknown type.
+    types_with_wrapper: OnceLock<Option<DescriptorPool>>,
 }
 
 impl Protobuf {

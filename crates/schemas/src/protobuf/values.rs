@@ -5,7 +5,7 @@ use prost_reflect::prost_types::Any;
 use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions};
 use serde_json::Value;
 
-use super::{Protobuf, logical};
+use super::{Protobuf, logical, unknown_any};
 use crate::readable::Rounded;
 use crate::{VALUE_BYTES, VALUE_DEPTH_MAX, decoded_bytes_max, excerpt, json_size};
 
@@ -21,10 +21,17 @@ impl Protobuf {
         if has_structs && json_size::weight(value) > STRUCT_VALUES_MAX {
             return Err(format!("the value {}", json_size::refusal(STRUCT_VALUES_MAX)));
         }
-        let message = DynamicMessage::deserialize(descriptor.clone(), value)
+        let mut outcome = DynamicMessage::deserialize(descriptor.clone(), value);
+        if outcome.is_err() && descriptor.parent_pool().get_message_by_name(unknown_any::ANY).is_some() {
+            let mut wrapped = value.clone();
+            if unknown_any::wrap_json(&mut wrapped, &descriptor) {
+                outcome = DynamicMessage::deserialize(self.with_wrapper(&descriptor)?, &wrapped);
+            }
+        }
+        let mut message = outcome
             .map_err(|error| format!("the value is no {}: {}", descriptor.full_name(), excerpt(error)))?;
-        Inspection { memory_left: ENCODED_INSPECTION_BYTES_MAX, needs_required: true }
-            .message(&message, 0)?;
+        Inspection { memory_left: ENCODED_INSPECTION_BYTES_MAX, is_encoding: true, wrappers: 0 }
+            .message(&mut message, 0)?;
         Ok(message.encode_to_vec())
     }
 
@@ -48,24 +55,39 @@ impl Protobuf {
     }
 
     pub fn decode(&self, bytes: &[u8], indexes: &[u32], is_plain: bool) -> Result<Value, String> {
-        let message = DynamicMessage::decode(self.value_type(indexes)?, bytes).map_err(excerpt)?;
-        Inspection { memory_left: decoded_bytes_max(bytes), needs_required: false }.message(&message, 0)?;
+        let descriptor = self.value_type(indexes)?;
+        let mut message = DynamicMessage::decode(descriptor.clone(), bytes).map_err(excerpt)?;
+        let mut inspection =
+            Inspection { memory_left: decoded_bytes_max(bytes), is_encoding: false, wrappers: 0 };
+        inspection.message(&mut message, 0)?;
+        if inspection.wrappers > 0 {
+            let wrapped = message.encode_to_vec();
+            message = DynamicMessage::decode(self.with_wrapper(&descriptor)?, wrapped.as_slice())
+                .map_err(excerpt)?;
+        }
         let options = SerializeOptions::new()
             .skip_default_fields(false)
             .use_proto_field_name(is_plain)
             .stringify_64_bit_integers(!is_plain);
-        message.serialize_with_options(serde_json::value::Serializer, &options).map_err(excerpt)
+        let mut value =
+            message.serialize_with_options(serde_json::value::Serializer, &options).map_err(excerpt)?;
+        if inspection.wrappers > 0 {
+            unknown_any::unwrap_json(&mut value, &descriptor);
+        }
+        Ok(value)
     }
 }
 
-/// Checks what the library does not: required fields, the size of the JSON, and the depth through `Any`.
+/// Checks what the library does not: required fields, the size of the JSON, and the depth through `Any`. On its way
+/// it adds the wrappers of `unknown_any`, or removes them for encoding.
 struct Inspection {
     memory_left: usize,
-    needs_required: bool,
+    is_encoding: bool,
+    wrappers: usize,
 }
 
 impl Inspection {
-    fn message(&mut self, message: &DynamicMessage, depth: usize) -> Result<(), String> {
+    fn message(&mut self, message: &mut DynamicMessage, depth: usize) -> Result<(), String> {
         if depth > VALUE_DEPTH_MAX {
             return Err(format!("the value is nested deeper than {VALUE_DEPTH_MAX} levels"));
         }
@@ -76,31 +98,48 @@ impl Inspection {
                     + field.json_name().len()
                     + field.field_descriptor_proto().default_value().len(),
             )?;
-            if self.needs_required && field.is_required() && !message.has_field(&field) {
+            if self.is_encoding && field.is_required() && !message.has_field(&field) {
                 return Err(format!("the required field {} is missing", field.full_name()));
             }
         }
-        let mut values =
-            message.fields().map(|field| field.1).chain(message.extensions().map(|field| field.1));
-        values.try_for_each(|value| self.value(value, depth))?;
-        if descriptor.full_name() != "google.protobuf.Any" {
-            return Ok(());
-        }
-        let Any { type_url, value } = message.transcode_to().map_err(excerpt)?;
-        let name = type_url.rsplit('/').next().unwrap_or_default();
-        let Some(inner) = descriptor.parent_pool().get_message_by_name(name) else { return Ok(()) };
-        self.spend(value.len())?;
-        // Each Any starts a decoder of its own, which may go as deep again.
-        self.message(&DynamicMessage::decode(inner, value.as_slice()).map_err(excerpt)?, depth + 10)
+        message.fields_mut().try_for_each(|(_, value)| self.value(value, depth))?;
+        message.extensions_mut().try_for_each(|(_, value)| self.value(value, depth))?;
+        if descriptor.full_name() == unknown_any::ANY { self.any(message, depth) } else { Ok(()) }
     }
 
-    fn value(&mut self, value: &prost_reflect::Value, depth: usize) -> Result<(), String> {
+    fn any(&mut self, message: &mut DynamicMessage, depth: usize) -> Result<(), String> {
+        let mut any: Any = message.transcode_to().map_err(excerpt)?;
+        self.spend(any.value.len())?;
+        let wrappers_before = self.wrappers;
+        if self.is_encoding && unknown_any::unwrap(&mut any)? {
+            self.wrappers += 1;
+        } else if let Some(inner) = unknown_any::content_type(&message.descriptor(), &any.type_url) {
+            let mut content = DynamicMessage::decode(inner, any.value.as_slice()).map_err(excerpt)?;
+            // Each Any starts a decoder of its own, which may go as deep again.
+            self.message(&mut content, depth + 10)?;
+            if self.wrappers > wrappers_before {
+                any.value = content.encode_to_vec();
+            }
+        } else if !self.is_encoding {
+            unknown_any::wrap(&mut any);
+            self.wrappers += 1;
+        }
+        if self.wrappers > wrappers_before {
+            message.clear();
+            message.transcode_from(&any).map_err(excerpt)?;
+        }
+        Ok(())
+    }
+
+    fn value(&mut self, value: &mut prost_reflect::Value, depth: usize) -> Result<(), String> {
         self.spend(VALUE_BYTES)?;
         match value {
             prost_reflect::Value::Message(message) => self.message(message, depth + 1),
-            prost_reflect::Value::List(items) => items.iter().try_for_each(|item| self.value(item, depth)),
+            prost_reflect::Value::List(items) => {
+                items.iter_mut().try_for_each(|item| self.value(item, depth))
+            }
             prost_reflect::Value::Map(members) => {
-                members.values().try_for_each(|item| self.value(item, depth))
+                members.values_mut().try_for_each(|item| self.value(item, depth))
             }
             _ => Ok(()),
         }

@@ -208,6 +208,41 @@ fn protobuf_messages_of_logical_types_are_texts() {
 }
 
 #[test]
+fn an_any_of_an_unknown_type_keeps_its_bytes() {
+    let schema = parse(
+        Format::Protobuf,
+        "import 'google/protobuf/any.proto';
+        message M { optional string id = 1; optional google.protobuf.Any one = 2; optional N n = 3; extensions 9; }
+        message N { repeated google.protobuf.Any list = 1; map<string, google.protobuf.Any> by_name = 2; map<string, string> texts = 3; }
+        extend M { optional google.protobuf.Any more = 9; }",
+    );
+    let bytes = b"\x0a\x02e1\x12\x0a\x0a\x03t/O\x12\x03\x0a\x01x";
+    let value = json!({"id": "e1", "one": {"@type": "t/O", "@bytes": "CgF4"}});
+    assert_eq!(schema.decode(bytes, &[]).unwrap(), value);
+    assert_eq!(schema.encode(&value, &[]).unwrap(), bytes);
+    assert!(schema.encode(&json!({"one": {"@type": "t/O", "value": "CgF4"}}), &[]).is_err());
+    each_seed(200, |random| {
+        let url = pick(&["t/O", "", "M", "t/BarnabasUnknownAny"], random);
+        let mut any = json!({"@type": url, "@bytes": pick(&["", "/w==", "CgF4"], random)});
+        for _ in 0..3 {
+            let outer = [
+                json!({"@type": "t/M", "one": any}),
+                json!({"@type": "t/M", "[more]": any}),
+                json!({"@type": "t/google.protobuf.Any", "value": any}),
+                json!({"@type": "t/N", "list": [any], "by_name": {"a": any}, "texts": {"@type": "t/O", "@bytes": ""}}),
+            ];
+            any = pick(&outer, random).clone();
+        }
+        let value = json!({ "one": any });
+        let bytes = schema.encode_readable(&value.to_string(), &[]).unwrap();
+        assert_eq!(schema.decode_readable(&bytes, &[]).unwrap(), value);
+        if let Ok(decoded) = schema.decode(&mutate(&bytes, random), &[]) {
+            assert_eq!(schema.decode(&schema.encode(&decoded, &[]).unwrap(), &[]).unwrap(), decoded);
+        }
+    });
+}
+
+#[test]
 fn json_keeps_the_digits_of_its_numbers() {
     let schema = parse(Format::Json, r#"{"type": "object"}"#);
     let bytes = schema.encode_readable("{ \"a \\\" b\\\\\": 0.10000000000000000001 }\n", &[]).unwrap();
