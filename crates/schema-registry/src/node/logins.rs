@@ -38,8 +38,11 @@ impl Node {
         let own_topic =
             if request.flag("force") { None } else { subject.as_deref().and_then(gateway::topic_of_subject) };
         let names: Vec<&str> = own_topic.into_iter().chain([self.settings.topic.as_str()]).collect();
-        if access.may_write_one_of(&names).await? {
-            return Ok(());
+        // One at a time, because the broker logs a denial for each topic that the caller may not describe.
+        for name in &names {
+            if access.may_write_one_of(&[*name]).await? {
+                return Ok(());
+            }
         }
         Err(ApiError::forbidden(format!(
             "{} needs the right to write to the topic {}",
