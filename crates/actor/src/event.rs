@@ -184,6 +184,8 @@ pub enum Event {
     MirrorReport(Arc<str>),
     /// Gives a shard the text in which the node reports its backups to clients.
     BackupReport(Arc<str>),
+    /// Gives a shard the text that tells clients where the node's services listen.
+    ServiceAddresses(Arc<str>),
     /// The time requested with `Effect::WakeAt` has been reached. Early or extra ticks are harmless.
     Tick,
     /// The server is about to open a new listener at runtime. Such a listener is not included in

@@ -253,6 +253,7 @@ impl Quorum {
             | Event::SchemaChecked(_)
             | Event::ServiceFailures(_)
             | Event::BackupReport(_)
+            | Event::ServiceAddresses(_)
             | Event::MirrorReport(_) => {}
             Event::ShardDelay { shard, waited_ms, blocked_ms } => {
                 self.own_health.on_shard_delay(shard, waited_ms, blocked_ms);

@@ -397,6 +397,12 @@ impl Supervisor {
         for address in &addresses {
             self.watcher.add_client_port(address.port());
         }
+        // This comes before the first client, which would otherwise learn that the node has no services.
+        if let Some(services) = self.handle.as_ref().and_then(|node| node.service_addresses.get()) {
+            for shard in self.mailboxes.actors().filter(|id| *id != ActorId::Quorum) {
+                self.mailboxes.post(shard, Mail::Event(Event::ServiceAddresses(Arc::clone(services))));
+            }
+        }
         for acceptor in &clients {
             acceptor.listen()?;
         }

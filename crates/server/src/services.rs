@@ -95,6 +95,7 @@ pub struct NodeHandle {
     schema_checker: OnceLock<SchemaChecker>,
     notices: OnceLock<mpsc::Sender<Notice>>,
     services: Mutex<BTreeMap<&'static str, ServiceStatus>>,
+    pub(crate) service_addresses: OnceLock<Arc<str>>,
     /// Only a node with backups or mirrors has these.
     metadata: Mutex<Option<(i64, Arc<MetadataImage>)>>,
     metadata_watcher: Mutex<Option<MetadataWatcher>>,
@@ -120,6 +121,7 @@ impl NodeHandle {
             schema_checker,
             notices,
             services: Mutex::default(),
+            service_addresses: OnceLock::new(),
             metadata: Mutex::default(),
             metadata_watcher: Mutex::default(),
             backups: Mutex::default(),
@@ -129,6 +131,11 @@ impl NodeHandle {
 
     pub fn ports(&self) -> &[u16] {
         &self.ports
+    }
+
+    /// Sets the text that tells clients where the services listen. It must be called before the node is ready.
+    pub fn announce_services(&self, addresses: &str) {
+        let _ = self.service_addresses.set(addresses.into());
     }
 
     pub fn set_service_status(&self, name: &'static str, status: ServiceStatus) {

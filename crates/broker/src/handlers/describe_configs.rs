@@ -25,6 +25,9 @@ const PROCESS_USAGE: &str = "barnabas.process.usage";
 const UNREACHABLE_PEERS: &str = "barnabas.unreachable.peers";
 /// Another one, if the broker makes backups. Its value is JSON for the console.
 const BACKUP_STATUS: &str = "barnabas.backup.status";
+/// Another one, with the addresses of the node's registry and Connect worker. Like the addresses of the brokers, it
+/// needs no permission, because every producer has to find the registry.
+const SERVICE_ADDRESSES: &str = "barnabas.service.addresses";
 
 pub(crate) fn handle(
     broker: &mut Broker,
@@ -37,6 +40,9 @@ pub(crate) fn handle(
     }
     let mut refused = Vec::new();
     request.resources.retain(|resource| {
+        if status_key(resource) == Some(SERVICE_ADDRESSES) {
+            return true;
+        }
         let owner = owner_of_configs(resource.resource_type, &resource.resource_name);
         // Monitoring needs only Describe.
         let operation =
@@ -76,9 +82,16 @@ fn status_key(resource: &DescribeConfigsResource) -> Option<&'static str> {
     else {
         return None;
     };
-    [SERVICE_FAILURES, PROCESS_USAGE, UNREACHABLE_PEERS, BACKUP_STATUS, mirrors::STATUS_KEY]
-        .into_iter()
-        .find(|key| name.as_str() == *key)
+    [
+        SERVICE_FAILURES,
+        SERVICE_ADDRESSES,
+        PROCESS_USAGE,
+        UNREACHABLE_PEERS,
+        BACKUP_STATUS,
+        mirrors::STATUS_KEY,
+    ]
+    .into_iter()
+    .find(|key| name.as_str() == *key)
 }
 
 fn status(
@@ -97,6 +110,8 @@ fn status(
             Link::Up => None,
         });
         failures.collect()
+    } else if key == SERVICE_ADDRESSES {
+        vec![broker.service_addresses.to_string()]
     } else if key == BACKUP_STATUS {
         broker.backup_report.iter().map(ToString::to_string).collect()
     } else if key == mirrors::STATUS_KEY {

@@ -89,6 +89,7 @@ impl Shard {
                 }
             }
             Event::ServiceFailures(failures) => broker.service_failures = failures,
+            Event::ServiceAddresses(addresses) => broker.service_addresses = addresses,
             Event::BackupReport(report) => broker.backup_report = Some(report),
             Event::MirrorReport(report) => broker.on_mirror_report(turn, report),
             Event::Tick => {
