@@ -56,6 +56,7 @@ Short forms for topics and groups:
 
 Short forms for the schema registry and Connect:
   schemas list|show|register|check|delete   for example: barnabas schemas register orders-value --file order.avsc
+  schemas compatibility [SUBJECT]           shows the compatibility level, or changes it with --set
   connectors list|plugins|describe|create|update|pause|resume|stop|restart|delete
 
 Keep topics, users, quotas, ACLs, schemas and connectors in a file:

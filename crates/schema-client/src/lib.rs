@@ -4,6 +4,8 @@
 //! blocking pool. Each call has a deadline, tries all the registry's URLs, and keeps what it has found in a bounded cache.
 
 mod cache;
+#[doc(hidden)]
+pub mod changes;
 mod error;
 mod login;
 mod lookups;

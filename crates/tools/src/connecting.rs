@@ -27,8 +27,11 @@ pub fn command_config(path: Option<&str>) -> Result<Properties, ToolExit> {
 
 /// Removes the properties of the schema registry and of Connect.
 pub fn of_brokers(mut properties: Properties) -> Properties {
-    let is_of_connect =
-        |key: &str| ["connect.url", "connect.basic.", "connect.ssl."].iter().any(|it| key.starts_with(it));
+    let is_of_connect = |key: &str| {
+        ["connect.url", "connect.basic.", "connect.bearer.", "connect.ssl."]
+            .iter()
+            .any(|it| key.starts_with(it))
+    };
     properties.retain(|key, _| !barnabas_schema_client::is_setting(key) && !is_of_connect(key));
     properties
 }

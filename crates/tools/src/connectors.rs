@@ -13,10 +13,9 @@ use serde_json::{Value, json};
 
 use crate::options::{CommandLine, Parsed, flag, text};
 use crate::output::{say, table};
-use crate::services::{self, CONNECT_URL};
+use crate::services::{self, CONNECT_URL, Purpose, Service};
 use crate::{ToolExit, connecting};
 
-pub const DEFAULT_URL: &str = "http://localhost:8083";
 /// A change waits for a rebalance. The workers give up after 90 s.
 const TIMEOUT: Duration = Duration::from_secs(100);
 const RESPONSE_BYTES_MAX: u64 = 64 << 20;
@@ -45,11 +44,12 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         flag("restart", "Restarts a connector."),
         flag("delete", "Deletes a connector."),
         text("connector", "name", "The connector."),
-        text("file", "file", "With --create: the config, as properties or JSON."),
+        text("file", "file", "With --create or --update: the whole config, as properties or JSON."),
         text("config", "key=value", "With --create or --update: a key of the config. Can be repeated."),
         text("delete-config", "key", "With --update: removes a key. Can be repeated."),
         flag("json", "Prints JSON."),
-        text("connect-url", "url", "The worker (default: that of the profile, or localhost:8083)."),
+        services::CONNECT_OPTION,
+        services::SERVERS_OPTION,
         text("command-config", "file", "Properties of the client."),
     ],
     examples: &[
@@ -57,6 +57,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "create orders-to-s3 --file sink.json",
         "create lines --config connector.class=FileStreamSource file=/tmp/in.txt topic=lines",
         "update lines --config topic=other",
+        "update orders-to-s3 --file sink.json",
         "describe lines",
         "restart lines",
     ],
@@ -68,11 +69,15 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 
 /// The names of the connectors, for completion.
 pub fn names(arguments: &[String]) -> Result<Value, ToolExit> {
-    Worker::new(&Parsed::parse(COMMAND_LINE.options, arguments)?)?.call("GET", "/connectors", None)
+    let found =
+        services::find(&Parsed::parse(COMMAND_LINE.options, arguments)?, Service::Connect, Purpose::Read)?;
+    Worker::from_properties(&found.properties)?.call("GET", "/connectors", None)
 }
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
-    let worker = Worker::new(parsed)?;
+    let only_reads = ["list", "plugins", "describe"].iter().any(|verb| parsed.has(verb));
+    let purpose = if only_reads { Purpose::Read } else { Purpose::Change };
+    let worker = Worker::from_properties(&services::find(parsed, Service::Connect, purpose)?.accept())?;
     let as_json = parsed.has("json");
     if parsed.has("list") {
         return list(&worker, as_json);
@@ -90,13 +95,15 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     } else if parsed.has("create") {
         warn(&worker.call("POST", "/connectors", Some(&creation(parsed, name)?))?);
         say!("Created connector {name}. To see whether it runs: barnabas connectors describe {name}");
+    } else if parsed.has("update") && parsed.has("file") {
+        replace(parsed, &worker, name, &path)?;
     } else if parsed.has("update") {
         let mut patch = json!(configs(parsed)?);
         for key in parsed.values("delete-config") {
             patch[key] = Value::Null;
         }
         if patch == json!({}) {
-            return Err(ToolExit::error("Name a change: --config or --delete-config."));
+            return Err(ToolExit::error("Name a change: --file, --config or --delete-config."));
         }
         if parsed.has("delete-config") {
             let connector = worker.call("GET", &path, None)?;
@@ -117,6 +124,33 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         }
     }
     Ok(())
+}
+
+/// Replaces the whole config by that of `--file`.
+fn replace(parsed: &Parsed, worker: &Worker, name: &str, path: &str) -> Result<(), ToolExit> {
+    let mut body = creation(parsed, name)?;
+    let mut config = body["config"].take();
+    for member in keys(&body).filter(|member| !["name", "config"].contains(member)) {
+        eprintln!("WARN The file's {member} has no effect on an existing connector.");
+    }
+    for key in parsed.values("delete-config") {
+        if config.as_object_mut().and_then(|config| config.remove(key)).is_none() {
+            eprintln!("WARN The file has no key {key} to delete.");
+        }
+    }
+    // This also keeps PUT from creating a connector with a misspelled name.
+    let before = worker.call("GET", path, None)?;
+    warn(&worker.call("PUT", &format!("{path}/config"), Some(&config))?);
+    say!("Changed connector {name}.");
+    let removed: Vec<&str> = keys(&before["config"]).filter(|key| config.get(key).is_none()).collect();
+    if !removed.is_empty() {
+        say!("Removed keys: {}", removed.join(", "));
+    }
+    Ok(())
+}
+
+fn keys(object: &Value) -> impl Iterator<Item = &str> {
+    object.as_object().into_iter().flatten().map(|(key, _)| key.as_str())
 }
 
 /// Barnabas' workers add warnings to Kafka's responses, such as one for a misspelled key.
@@ -240,10 +274,6 @@ pub struct Worker {
 }
 
 impl Worker {
-    fn new(parsed: &Parsed) -> Result<Worker, ToolExit> {
-        Worker::from_properties(&services::properties(parsed, "connect-url", CONNECT_URL, DEFAULT_URL)?)
-    }
-
     /// `properties` must have `connect.url`.
     pub fn from_properties(properties: &Properties) -> Result<Worker, ToolExit> {
         let own = properties.iter().filter_map(|(key, value)| Some((key.strip_prefix("connect.")?, value)));
@@ -252,37 +282,48 @@ impl Worker {
         let url = own["url"].split(',').next().unwrap_or_default().trim().trim_end_matches('/').to_owned();
         if !url.starts_with("http://") && !url.starts_with("https://") || url.contains('@') {
             return Err(ToolExit::error(format!(
-                "{CONNECT_URL} must be a URL such as {DEFAULT_URL}. Credentials go into connect.basic.auth.user.info."
+                "{CONNECT_URL} must be a URL such as {}. Credentials go into connect.basic.auth.user.info.",
+                Service::Connect.default_url()
             )));
         }
         let trust = url.starts_with("https:").then(|| tls::ClientTls::load(&own)).transpose();
         let trust = trust.map_err(|error| ToolExit::error(format!("connect.ssl.*: {error}")))?;
-        let login = own.get("basic.auth.user.info");
+        let basic =
+            own.get("basic.auth.user.info").map(|login| format!("Basic {}", BASE64_STANDARD.encode(login)));
         Ok(Worker {
             client: Client::new(Options { tls: trust.map(|trust| trust.config), ..Options::default() }),
             url,
-            authorization: login.map(|login| format!("Basic {}", BASE64_STANDARD.encode(login))),
+            authorization: basic
+                .or_else(|| own.get("bearer.auth.token").map(|token| format!("Bearer {token}"))),
         })
     }
 
     pub fn call(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Value, ToolExit> {
+        let unreachable = |reason| ToolExit::error(format!("{reason}. A node runs it with --connect."));
+        self.send(method, path, body, TIMEOUT).map_err(unreachable)?.map_err(ToolExit::Error)
+    }
+
+    /// The outer error says why there is no response, and the inner one is the worker's refusal.
+    pub fn send(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<&Value>,
+        timeout: Duration,
+    ) -> Result<Result<Value, String>, String> {
         let url = &self.url;
         let mut request = Request::builder().method(method).uri(format!("{url}{path}"));
         request = request.header("content-type", "application/json");
         if let Some(authorization) = &self.authorization {
             request = request.header("authorization", authorization);
         }
-        let unreachable = |error: http_client::Error| {
-            ToolExit::error(format!(
-                "Connect at {url} does not respond: {error}. A node runs it with --connect."
-            ))
-        };
+        let unreachable = |error: http_client::Error| format!("Connect at {url} does not respond: {error}");
         let body = body.map(Value::to_string);
         let response =
-            self.client.send(request, body.as_deref().map(str::as_bytes), TIMEOUT).map_err(unreachable)?;
+            self.client.send(request, body.as_deref().map(str::as_bytes), timeout).map_err(unreachable)?;
         let status = response.status();
         let bytes = response.into_body().read(RESPONSE_BYTES_MAX).map_err(unreachable)?;
-        match serde_json::from_slice::<Value>(&bytes) {
+        Ok(match serde_json::from_slice::<Value>(&bytes) {
             _ if status.is_success() && bytes.is_empty() => Ok(json!({})),
             Ok(answer)
                 if status.is_success() && (answer.is_object() || !path.starts_with("/connectors/")) =>
@@ -290,12 +331,13 @@ impl Worker {
                 Ok(answer)
             }
             Ok(ref answer) if let Some(message) = answer["message"].as_str() => {
-                Err(ToolExit::error(format!("Connect responds with {status}: {message}")))
+                Err(format!("Connect responds with {status}: {message}"))
             }
-            _ => {
-                Err(ToolExit::error(format!("{url} responds with {status}, and not as Kafka Connect does.")))
+            _ if status == 400 && url.starts_with("http:") => {
+                Err(format!("{url} responds with {status}, so it may need https."))
             }
-        }
+            _ => Err(format!("{url} responds with {status}, and not as Kafka Connect does.")),
+        })
     }
 }
 

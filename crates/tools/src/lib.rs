@@ -86,6 +86,7 @@ pub use features::{print_storage_dependencies, print_version_mapping};
 pub use jobs::progress_line::ProgressLine;
 pub use output::exit_when_output_closes;
 pub use profiles::choose as choose_profile;
+pub use services::{Announcement, Service};
 pub use tool_exit::ToolExit;
 pub use topics::create_missing_topics;
 

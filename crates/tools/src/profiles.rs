@@ -41,7 +41,10 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         text("connect-url", "url", "With --set: Kafka Connect."),
         text("user", "name", "With --set: authenticates as this user, over TLS. Asks for the password."),
         text("mechanism", "name", "With --user: SCRAM-SHA-512 (default), SCRAM-SHA-256 or PLAIN."),
-        flag("share-login", "With --user: the registry and Connect get the same credentials."),
+        flag(
+            "share-login",
+            "With --user: the registry and Connect get the same credentials, even if external or without TLS.",
+        ),
         text("from-file", "file", "With --set: copies these client properties."),
         text("config", "key=value", "With --set: any client property. Without a value, it is removed."),
         flag("json", "Prints JSON."),

@@ -1,17 +1,17 @@
 //! `barnabas schemas`: the subjects of any registry with Confluent's API.
 
-mod logical_changes;
-
 use std::process::ExitCode;
 
-use barnabas_schema_client::{Definition, Error, Format, Registry, Stored, escape};
+use barnabas_schema_client::{Format, Registry, changes, escape};
 use serde_json::{Value, json};
 
 use crate::options::{CommandLine, Parsed, flag, integer, text};
 use crate::output::{say, table};
-use crate::{ToolExit, json_input, services};
+use crate::services::{self, Purpose, Service};
+use crate::{ToolExit, json_input};
 
-const DEFAULT_URL: &str = "http://localhost:8081";
+pub const LEVELS: [&str; 7] =
+    ["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"];
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "schemas",
@@ -22,14 +22,24 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         flag("register", "Adds a version."),
         flag("check", "Checks whether a schema is compatible."),
         flag("delete", "Deletes a subject or a version."),
+        flag("compatibility", "Shows or sets a compatibility level."),
         text("subject", "name", "The subject."),
         integer("schema-version", "number", "With --show or --delete: only this version."),
         text("file", "file", "With --register or --check: the schema."),
         text("format", "name", "With --file: avro, protobuf or json (default: by .avsc, .proto or .json)."),
         text("reference", "name=subject:version", "With --file: a schema that it imports. Can be repeated."),
-        flag("allow-new", "With --check: succeeds if the subject does not exist yet."),
+        flag("allow-new", "With --check or --set: succeeds if the subject does not exist yet."),
+        flag("permanent", "With --delete: also removes the ids, so that records with them cannot be read."),
+        text(
+            "set",
+            "level",
+            "With --compatibility: NONE, or BACKWARD, FORWARD or FULL, each also with _TRANSITIVE.",
+        ),
+        flag("unset", "With --compatibility: the subject follows the registry's default again."),
+        flag("global", "With --compatibility: the registry's default, in place of a subject."),
         flag("json", "Prints JSON."),
-        text("schema-registry-url", "url", "The registry (default: that of the profile, or localhost:8081)."),
+        services::REGISTRY_OPTION,
+        services::SERVERS_OPTION,
         text("command-config", "file", "Properties of the client."),
     ],
     examples: &[
@@ -38,6 +48,10 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "check orders-value --file order.avsc",
         "show orders-value --schema-version 1",
         "delete orders-value",
+        "delete orders-value --schema-version 2 --permanent",
+        "compatibility orders-value",
+        "compatibility orders-value --set FULL",
+        "compatibility --global --set BACKWARD_TRANSITIVE",
     ],
 };
 
@@ -47,20 +61,18 @@ pub fn main(arguments: Vec<String>) -> ExitCode {
 
 /// The subjects, for completion.
 pub fn names(arguments: &[String]) -> Result<Value, ToolExit> {
-    Ok(registry(&Parsed::parse(COMMAND_LINE.options, arguments)?)?.call("GET", "/subjects", None)?)
-}
-
-fn registry(parsed: &Parsed) -> Result<Registry, ToolExit> {
-    services::registry(&services::properties(
-        parsed,
-        "schema-registry-url",
-        services::REGISTRY_URL,
-        DEFAULT_URL,
-    )?)
+    let found =
+        services::find(&Parsed::parse(COMMAND_LINE.options, arguments)?, Service::Registry, Purpose::Read)?;
+    Ok(Registry::from_properties(&found.properties)?.call("GET", "/subjects", None)?)
 }
 
 fn run(parsed: &Parsed) -> Result<(), ToolExit> {
-    let registry = registry(parsed)?;
+    let is_change = ["register", "delete", "set", "unset"].iter().any(|option| parsed.has(option));
+    let purpose = if is_change { Purpose::Change } else { Purpose::Read };
+    let registry = services::registry(&services::find(parsed, Service::Registry, purpose)?.accept())?;
+    if parsed.has("compatibility") {
+        return compatibility(parsed, &registry);
+    }
     if parsed.has("list") {
         return list(&registry, parsed.has("json"));
     }
@@ -77,9 +89,9 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         print(&found, found["schema"].as_str().unwrap_or_default().to_owned());
     } else if parsed.has("register") {
         let schema = request(parsed)?;
-        let changes = changed_logical_types(&registry, subject, &schema);
+        let warnings = changes::warnings(&registry, subject, &schema);
         let registered = registry.call("POST", &format!("{path}/versions"), Some(&schema))?;
-        warn(changes);
+        warn(&warnings);
         // Only newer registries name the version in their first response. Some do not find every schema that they have
         // just registered, which is no failure of the registration.
         let found = registry.call("POST", &path, Some(&schema)).unwrap_or(registered);
@@ -88,19 +100,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             .map_or_else(|| "a version".to_owned(), |number| format!("version {number}"));
         print(&found, format!("The schema is {version} of {subject}, with id {}.", found["id"]));
     } else if parsed.has("check") {
-        // Registries call every schema compatible with a subject that does not exist, such as a misspelled one.
-        if !parsed.has("allow-new") {
-            match registry.call("GET", &format!("{path}/versions"), None) {
-                Err(error) if error.is_not_found() => {
-                    let advice = "Check the name, or add --allow-new for its first schema.";
-                    return Err(ToolExit::error(format!("There is no subject {subject}. {advice}")));
-                }
-                outcome => drop(outcome?),
-            }
-        }
+        require_subject(parsed, &registry, subject)?;
         let schema = request(parsed)?;
-        let answer = check(&registry, &path, &schema)?;
-        warn(changed_logical_types(&registry, subject, &schema));
+        let answer = changes::check(&registry, subject, &schema)?;
+        warn(&changes::warnings(&registry, subject, &schema));
         let is_compatible = answer["is_compatible"] == true;
         let reasons = answer["messages"].as_array().into_iter().flatten().filter_map(Value::as_str);
         let reasons: String = reasons.map(|reason| format!("\n  {reason}")).collect();
@@ -109,12 +112,72 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         if !is_compatible {
             return Err(ToolExit::Code(1));
         }
-    } else if let Some(version) = version {
-        registry.call("DELETE", &format!("{path}/versions/{version}"), None)?;
-        say!("Deleted version {version} of {subject}.");
     } else {
-        registry.call("DELETE", &path, None)?;
-        say!("Deleted subject {subject}.");
+        let (path, name) = match version {
+            Some(version) => {
+                (format!("{path}/versions/{version}"), format!("version {version} of {subject}"))
+            }
+            None => (path, format!("subject {subject}")),
+        };
+        changes::delete(&registry, &path, parsed.has("permanent"))?;
+        match parsed.has("permanent") {
+            true => say!(
+                "Deleted {name} permanently. Its records are readable only if another subject has their schema."
+            ),
+            false => say!("Deleted {name}."),
+        }
+    }
+    Ok(())
+}
+
+/// Registries accept every schema and every level for a subject that does not exist, such as a misspelled one.
+fn require_subject(parsed: &Parsed, registry: &Registry, subject: &str) -> Result<(), ToolExit> {
+    if parsed.has("allow-new") {
+        return Ok(());
+    }
+    match registry.call("GET", &format!("/subjects/{}/versions", escape(subject)), None) {
+        Err(error) if error.is_not_found() => {
+            let may_be_new = parsed.has("check") || parsed.has("set");
+            let advice = if may_be_new { ", or add --allow-new for its first schema" } else { "" };
+            Err(ToolExit::error(format!("There is no subject {subject}. Check the name{advice}.")))
+        }
+        outcome => Ok(outcome.map(drop)?),
+    }
+}
+
+fn compatibility(parsed: &Parsed, registry: &Registry) -> Result<(), ToolExit> {
+    parsed.at_most_one(&["set", "unset"])?;
+    parsed.at_most_one(&["subject", "global"])?;
+    let subject = parsed.value("subject")?;
+    match subject {
+        // The path of its config would be that of the default.
+        Some("") => return Err(ToolExit::error("The name of the subject is empty.")),
+        Some(subject) if !changes::has_own_level(registry, subject)? => {
+            require_subject(parsed, registry, subject)?
+        }
+        None if parsed.has("set") && !parsed.has("global") => {
+            return Err(ToolExit::error(
+                "Name a subject, or add --global to change the default of all subjects.",
+            ));
+        }
+        _ => {}
+    }
+    if let Some(level) = parsed.value("set")? {
+        changes::set_level(registry, subject, &level.to_uppercase().replace('-', "_"))?;
+    } else if parsed.has("unset") {
+        changes::remove_level(registry, subject.ok_or_else(|| ToolExit::error("--unset needs a subject."))?)?;
+    }
+    let level = changes::level(registry, subject)?;
+    let is_default = !subject.map_or(Ok(false), |subject| changes::has_own_level(registry, subject))?;
+    match subject {
+        _ if parsed.has("json") => {
+            say!("{:#}", json!({ "subject": subject, "compatibility": level, "is_default": is_default }));
+        }
+        Some(subject) if is_default => {
+            say!("The compatibility of {subject} is {level}, the registry's default.")
+        }
+        Some(subject) => say!("The compatibility of {subject} is {level}."),
+        None => say!("The registry's default compatibility is {level}."),
     }
     Ok(())
 }
@@ -138,31 +201,9 @@ fn list(registry: &Registry, as_json: bool) -> Result<(), ToolExit> {
     Ok(())
 }
 
-/// Asks as a registration would: against all versions that the subject's level covers.
-pub fn check(registry: &Registry, path: &str, schema: &Value) -> Result<Value, Error> {
-    registry.call("POST", &format!("/compatibility{path}/versions?verbose=true"), Some(schema))
-}
-
-/// Compares an Avro schema with the subject's latest version. None if there is no version, or the registry fails, which
-/// the main request reports.
-fn changed_logical_types(registry: &Registry, subject: &str, request: &Value) -> Option<Vec<String>> {
-    if request["schemaType"] != Format::Avro.name() {
-        return None;
-    }
-    let latest = registry.version(subject, None).ok()?;
-    let mut definition = Definition::new(Format::Avro, request["schema"].as_str()?);
-    definition.references = serde_json::from_value(request["references"].clone()).ok()?;
-    let new = registry.parse(subject, definition).ok()?;
-    let with_imports = |stored: &Stored| -> Option<Vec<Value>> {
-        let imports = stored.imports.iter().filter_map(|import| import.text.parse().ok());
-        Some([stored.schema.canonical().parse().ok()?].into_iter().chain(imports).collect())
-    };
-    Some(logical_changes::between(&with_imports(&latest.stored)?, &with_imports(&new)?))
-}
-
-fn warn(changes: Option<Vec<String>>) {
-    for change in changes.into_iter().flatten() {
-        eprintln!("WARN {change} Compatibility checks ignore this.");
+fn warn(warnings: &[String]) {
+    for warning in warnings {
+        eprintln!("WARN {warning}");
     }
 }
 

@@ -1,22 +1,75 @@
-//! Finds the schema registry and Connect. Their keys in a file of client properties are those of the console.
+//! Finds a cluster's schema registry and its Connect workers, in the same way for all commands. Their keys in a file of
+//! client properties are those of the console.
+
+mod announcements;
+mod credentials;
+mod search;
+mod writing;
 
 use barnabas_schema_client::{Error, Registry};
 use client::Properties;
+use serde::{Deserialize, Serialize};
+
+pub use announcements::Announcement;
+pub use search::{Found, Missing, Purpose, Search};
+pub use writing::registry_for_writing;
 
 use crate::admin::Admin;
 use crate::options::{OptionDefinition, Parsed, text};
+use crate::short_forms::DEFAULT_SERVER;
 use crate::{ToolExit, connecting};
 
 pub const REGISTRY_URL: &str = barnabas_schema_client::URL_KEY;
 pub const CONNECT_URL: &str = "connect.url";
-/// The resource type of a broker in DescribeConfigs.
-const BROKER: i8 = 4;
+const SERVERS: &str = "bootstrap.servers";
 
 pub const REGISTRY_OPTION: OptionDefinition = text(
     "schema-registry-url",
     "url",
-    "The schema registry (default: that of the profile, or else the one inside the nodes).",
+    "The schema registry (default: that of the profile, or else the cluster's own).",
 );
+pub const CONNECT_OPTION: OptionDefinition =
+    text("connect-url", "url", "A Connect worker (default: that of the profile, or else the cluster's own).");
+pub const SERVERS_OPTION: OptionDefinition =
+    text("bootstrap-server", "host:port,…", "The cluster whose service is used (default: localhost:9092).");
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Service {
+    Registry,
+    Connect,
+}
+
+impl Service {
+    fn title(self) -> &'static str {
+        match self {
+            Service::Registry => "schema registry",
+            Service::Connect => "Connect worker",
+        }
+    }
+
+    fn option(self) -> &'static str {
+        match self {
+            Service::Registry => REGISTRY_OPTION.name,
+            Service::Connect => CONNECT_OPTION.name,
+        }
+    }
+
+    /// The client property with this ending.
+    fn key(self, name: &str) -> String {
+        match self {
+            Service::Registry => format!("schema.registry.{name}"),
+            Service::Connect => format!("connect.{name}"),
+        }
+    }
+
+    pub(crate) fn default_url(self) -> &'static str {
+        match self {
+            Service::Registry => "http://localhost:8081",
+            Service::Connect => "http://localhost:8083",
+        }
+    }
+}
 
 impl From<Error> for ToolExit {
     fn from(error: Error) -> ToolExit {
@@ -24,29 +77,34 @@ impl From<Error> for ToolExit {
     }
 }
 
-/// The properties for a command that talks only to a service, with its URL at `key`. The service on this machine is the
-/// default, unless the properties are those of a cluster elsewhere.
-pub fn properties(parsed: &Parsed, option: &str, key: &str, default: &str) -> Result<Properties, ToolExit> {
-    let mut properties = with_url(parsed, option, key)?;
-    if !properties.contains_key(key) {
-        if properties.get("bootstrap.servers").is_some_and(|servers| !is_local(servers)) {
-            return Err(ToolExit::error(format!(
-                "The profile or file has no {key}. Add it, or give --{option}."
-            )));
-        }
-        properties.insert(key.to_owned(), default.to_owned());
+/// The properties of the profile or the file, with the URLs of the command line.
+pub fn properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
+    let mut properties = connecting::all_properties(parsed.value("command-config")?)?;
+    for service in [Service::Registry, Service::Connect] {
+        properties.extend(parsed.value(service.option())?.map(|url| (service.key("url"), url.to_owned())));
     }
     Ok(properties)
 }
 
-pub fn with_url(parsed: &Parsed, option: &str, key: &str) -> Result<Properties, ToolExit> {
-    let mut properties = connecting::all_properties(parsed.value("command-config")?)?;
-    properties.extend(parsed.value(option)?.map(|url| (key.to_owned(), url.to_owned())));
-    Ok(properties)
-}
-
-pub fn is_local(address: &str) -> bool {
-    ["localhost:", "127.0.0.1:", "[::1]:"].iter().any(|start| address.starts_with(start))
+/// The service for a command that needs brokers only to find it.
+pub fn find(parsed: &Parsed, service: Service, mut purpose: Purpose) -> Result<Found, ToolExit> {
+    let mut properties = properties(parsed)?;
+    if let Some(servers) = parsed.value(SERVERS_OPTION.name)? {
+        if properties.contains_key(&service.key("url")) && !parsed.has(service.option()) {
+            return Err(ToolExit::error(format!(
+                "The profile or file names a {}, which may not be that of --bootstrap-server. Choose one with --{}.",
+                service.title(),
+                service.option()
+            )));
+        }
+        properties.insert(SERVERS.to_owned(), servers.to_owned());
+    }
+    if !properties.contains_key(SERVERS) {
+        purpose = Purpose::AnyCluster;
+        properties.insert(SERVERS.to_owned(), DEFAULT_SERVER.to_owned());
+    }
+    let search = connecting::block_on(async { Ok(Search::start(service, purpose, properties, None).await) })?;
+    search.finish().map_err(|missing| missing.error(service))
 }
 
 pub fn registry(properties: &Properties) -> Result<Registry, ToolExit> {
@@ -57,45 +115,16 @@ pub fn registry(properties: &Properties) -> Result<Registry, ToolExit> {
     Ok(registry)
 }
 
-/// The registry for the records of a cluster: the one that is named, or the one inside its nodes.
+/// The registry for reading a cluster's records. Fails if the cluster has one that cannot be used.
 pub async fn registry_of_cluster(parsed: &Parsed, admin: &Admin) -> Result<Option<Registry>, ToolExit> {
     if parsed.has("raw") {
         return Ok(None);
     }
-    let mut properties = with_url(parsed, REGISTRY_OPTION.name, REGISTRY_URL)?;
-    if !properties.contains_key(REGISTRY_URL) {
-        let is_plain = properties.get("security.protocol").is_none_or(|name| name.trim() == "PLAINTEXT");
-        let Some(url) = registry_in_nodes(admin, is_plain).await? else { return Ok(None) };
-        properties.insert(REGISTRY_URL.to_owned(), url);
+    let service = Service::Registry;
+    match Search::start(service, Purpose::Records, properties(parsed)?, Some(&admin.cluster)).await.finish() {
+        Ok(found) => registry(&found.properties).map(Some),
+        // The caller warns of a record that has a schema.
+        Err(Missing::Absent(_) | Missing::Unknown(_)) => Ok(None),
+        Err(missing) => Err(missing.error(service)),
     }
-    registry(&properties).map(Some)
-}
-
-/// Fails if the cluster has a registry whose URL cannot be known. Records would otherwise bypass their schemas.
-pub async fn registry_in_nodes(admin: &Admin, is_plain: bool) -> Result<Option<String>, ToolExit> {
-    let mut has_registry = false;
-    for broker in admin.metadata(Some(&[])).await?.brokers {
-        // Many users may not read the configs of brokers.
-        let Ok(results) = admin.configs(BROKER, &[broker.node_id.to_string()], false).await else { break };
-        let find =
-            |key: &str| results.iter().flat_map(|result| &result.configs).find(|config| config.name == key);
-        // The value of this one is a secret.
-        if find("confluent.schema.registry.url").is_some() {
-            has_registry = true;
-            break;
-        }
-        let listener = find("barnabas.schema.registry.listener").and_then(|config| config.value.as_deref());
-        let Some((host, port)) = listener.and_then(|address| address.rsplit_once(':')) else { continue };
-        has_registry = true;
-        let host = if matches!(host, "0.0.0.0" | "[::]") { broker.host.as_str() } else { host };
-        let address = format!("{host}:{port}");
-        if is_plain && (!is_local(&address) || is_local(&format!("{}:", broker.host))) {
-            return Ok(Some(format!("http://{address}")));
-        }
-    }
-    if has_registry {
-        let text = "The cluster has a schema registry. Name it with --schema-registry-url, or use --raw.";
-        return Err(ToolExit::error(text));
-    }
-    Ok(None)
 }

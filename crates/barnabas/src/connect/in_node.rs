@@ -11,6 +11,7 @@ use metadata::configs::Listener;
 use serde::{Deserialize, Serialize};
 use server::node::warn;
 use server::services::{NodeHandle, Stage};
+use tools::Announcement;
 
 use crate::services::{self, CONNECT_MEMORY, Parent, Role, Service};
 
@@ -34,6 +35,27 @@ impl NodeConnect {
     /// Fails as the start would. Returns the warnings, and whether the node has a worker.
     pub fn check(node: &NodeHandle) -> Result<(Vec<String>, bool)> {
         Ok(plan(node)?.map_or_else(|| (unused(node), false), |plan| (warnings(&plan), true)))
+    }
+
+    /// The URL of each listener, and then the advertised one, which is meant for other workers.
+    pub fn announcements(&self, node: &NodeHandle, sockets: &[TcpListener]) -> Result<Vec<Announcement>> {
+        let listeners = node.config.given.get("connect.listeners").map_or("http://", String::as_str);
+        let mut urls = Vec::new();
+        for ((scheme, rest), socket) in
+            listeners.split(',').filter_map(|url| url.split_once("://")).zip(sockets)
+        {
+            let scheme = scheme.trim().to_ascii_lowercase();
+            let bound = socket.local_addr()?;
+            // A certificate has the name, and seldom the address.
+            urls.push(match rest.rsplit_once(':') {
+                Some((host, _)) if !host.is_empty() => format!("{scheme}://{host}:{}", bound.port()),
+                _ => format!("{scheme}://{bound}"),
+            });
+        }
+        urls.push(self.url.clone());
+        let needs_login = self.reader_login.is_some();
+        let announce = |url| Announcement { service: tools::Service::Connect, url: Some(url), needs_login };
+        Ok(urls.into_iter().map(announce).collect())
     }
 
     /// Checks the settings and binds the listeners, in the node's process.

@@ -16,6 +16,7 @@ use server::configuration::ConfigurationValues;
 use server::node::warn;
 use server::services::{NodeHandle, Stage};
 use tokio::sync::watch;
+use tools::Announcement;
 
 use super::checks::{self, Source};
 use super::remote;
@@ -49,6 +50,7 @@ pub struct Prepared {
     pub line: Option<String>,
     /// The `schema.registry.*` properties of the console and the REST API.
     pub for_console: Properties,
+    pub announcements: Vec<Announcement>,
     pub service: Option<Service>,
 }
 
@@ -81,11 +83,19 @@ impl NodeRegistry {
     pub fn prepare(&self, node: &NodeHandle) -> Result<Prepared> {
         NodeRegistry::check(node)?.0.iter().for_each(|warning| warn(warning));
         let mut prepared = Prepared::default();
+        let announce =
+            |url, needs_login| Announcement { service: tools::Service::Registry, url, needs_login };
         if let Some(plan) = Plan::of(node)? {
             let reserved = self.socket.lock().unwrap_or_else(PoisonError::into_inner).take();
             let socket =
                 reserved.map_or_else(|| bind(&plan.address, FIRST_PORT, &[]), Ok).context(LISTENER)?;
             let url = format!("{}://{}:{}", plan.scheme, plan.host, socket.local_addr()?.port());
+            // A client may know the node by another name than the other nodes do.
+            if socket.local_addr()?.ip().is_unspecified() {
+                let bound = format!("{}://{}", plan.scheme, socket.local_addr()?);
+                prepared.announcements.push(announce(Some(bound), plan.needs_login));
+            }
+            prepared.announcements.push(announce(Some(url.clone()), plan.needs_login));
             prepared.line = Some(format!("Schema registry: {url}"));
             prepared.for_console = plan.console_properties(url);
             TargetRegistry::take(&mut prepared.for_console.clone())?;
@@ -94,6 +104,7 @@ impl NodeRegistry {
         }
         if let Some(properties) = remote::properties(&node.config) {
             prepared.for_console = properties;
+            prepared.announcements = vec![announce(None, false)];
             // Validation parses the schemas of the other registry, which is no work for the broker's process.
             prepared.service.get_or_insert(Service {
                 role: Role::Registry,

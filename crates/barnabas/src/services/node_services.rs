@@ -67,6 +67,12 @@ impl NodeServices {
         let registry = self.registry.prepare(node)?;
         let (connect, connect_service) = NodeConnect::prepare(node)?.unzip();
         let connect_line = connect.as_ref().map(|connect| format!("Kafka Connect: {}", connect.url));
+        let mut announcements = registry.announcements;
+        if let Some((worker, service)) = connect.as_ref().zip(connect_service.as_ref()) {
+            announcements.extend(worker.announcements(node, &service.listeners)?);
+        }
+        let lines = announcements.iter().map(serde_json::to_string).collect::<Result<Vec<_>, _>>()?;
+        node.announce_services(&lines.join("\n"));
         let links = Links { registry: registry.for_console, connect, setup: self.console.setup };
         super::apply::when_ready(node, &links);
         let (console_line, console_service) = self.console.prepare(node, links)?.unzip();

@@ -33,11 +33,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
             .optional(),
         flag("json", "Prints JSON."),
         services::REGISTRY_OPTION,
-        text(
-            "connect-url",
-            "url",
-            "A Connect worker (default: that of the profile, or this cluster's at localhost:8083).",
-        ),
+        services::CONNECT_OPTION,
         text("bootstrap-server", "host:port,…", "The brokers to connect to."),
         text("command-config", "file", "Properties of the client."),
     ],
@@ -97,10 +93,7 @@ fn kinds(words: &BTreeSet<&str>) -> Result<BTreeSet<Kind>, ToolExit> {
 }
 
 async fn connect(parsed: &Parsed, scope: Scope) -> Result<Target, ToolExit> {
-    let mut properties = services::with_url(parsed, services::REGISTRY_OPTION.name, services::REGISTRY_URL)
-        .map_err(crate::without_java_class)?;
-    properties
-        .extend(parsed.value("connect-url")?.map(|url| (services::CONNECT_URL.to_owned(), url.to_owned())));
+    let properties = services::properties(parsed).map_err(crate::without_java_class)?;
     // The file is read only once, because it may be a pipe.
     let mut client = connecting::of_brokers(properties.clone());
     connecting::check(client::ClientKind::Admin, &client)?;
@@ -137,7 +130,8 @@ async fn apply(parsed: &Parsed, lists: &Lists, scope: Scope) -> Result<(), ToolE
     {
         errors.push(format!(
             "Kafka Connect has the topic {topic}, so connectors may use the topics to delete. Name a worker with \
-             --connect-url, or use: barnabas topics delete"
+             --connect-url, or use: barnabas topics delete. {}",
+            target.why_missing(Kind::Connectors)
         ));
     }
     if !parsed.has("json") {
@@ -181,8 +175,7 @@ async fn export(parsed: &Parsed) -> Result<(), ToolExit> {
     let mut lists = Lists::new();
     for kind in Kind::ALL.into_iter().filter(|kind| named.is_empty() || named.contains(kind)) {
         if !target.find_service(kind).await? && named.is_empty() {
-            let option = if kind == Kind::Schemas { services::REGISTRY_OPTION.name } else { "connect-url" };
-            eprintln!("WARN The {} are left out. If the cluster has any, add --{option}.", kind.key());
+            eprintln!("WARN The {} are left out. {}", kind.key(), target.why_missing(kind));
             continue;
         }
         let mut resources = target.read(kind, &Resources::new(), true).await.map_err(|stop| {

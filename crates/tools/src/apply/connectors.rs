@@ -100,6 +100,8 @@ pub fn check(worker: &Worker, name: &str, change: &Change) -> Result<(), ToolExi
     }
     let path = format!("/connector-plugins/{}/config/validate", escape(&change.new[CLASS]));
     let answer = worker.call("PUT", &path, Some(&config(name, change)))?;
+    // The change itself would repeat these warnings, but a dry run needs them too.
+    warn(&answer);
     let mut errors = Vec::new();
     for value in answer["configs"].as_array().into_iter().flatten().map(|key| &key["value"]) {
         let key = value["name"].as_str().unwrap_or_default();
@@ -111,13 +113,13 @@ pub fn check(worker: &Worker, name: &str, change: &Change) -> Result<(), ToolExi
 pub fn write(worker: &Worker, name: &str, change: &Change) -> Result<(), ToolExit> {
     let path = format!("/connectors/{}", escape(name));
     let config = config(name, change);
-    warn(&match change.action {
+    match change.action {
         // Unlike PUT, this cannot replace a connector that another client has just created.
         Action::Create => {
             worker.call("POST", "/connectors", Some(&json!({ "name": name, "config": config })))?
         }
         Action::Delete => worker.call("DELETE", &path, None)?,
         _ => worker.call("PUT", &format!("{path}/config"), Some(&config))?,
-    });
+    };
     Ok(())
 }

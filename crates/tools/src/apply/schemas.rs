@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use barnabas_schema_client::{Definition, Error, Format, Registry, escape};
+use barnabas_schema_client::{Definition, Error, Format, Registry, changes, escape};
 use client::Properties;
 use serde_json::{Value, json};
 use text::Fault;
@@ -13,14 +13,13 @@ use super::plan::{Action, Change};
 use super::resource::{Id, Kind, Resource, Resources};
 use super::yaml::Node;
 use crate::ToolExit;
+use crate::schemas::LEVELS;
 
 pub const SCHEMA: &str = "schema";
 const FORMAT: &str = "format";
 /// The field is a JSON array.
 pub const REFERENCES: &str = "references";
 const LEVEL: &str = "compatibility";
-const LEVELS: [&str; 7] =
-    ["NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"];
 
 pub fn parse(item: &Node, read: ReadSource<'_>) -> Result<(Id, Resource), Fault> {
     item.check_keys(&["subject", SCHEMA, "file", FORMAT, REFERENCES, LEVEL])?;
@@ -174,12 +173,11 @@ pub fn check(
         Definition::new(Format::named(&change.new[FORMAT]).unwrap_or_default(), &change.new[SCHEMA]);
     definition.references = serde_json::from_str(&change.new[REFERENCES]).unwrap_or_default();
     registry.parse(subject, definition)?;
+    for warning in changes::warnings(registry, subject, &request(&change.new)) {
+        eprintln!("WARN {subject}: {warning}");
+    }
     if change.action == Action::Update && change.old.get(LEVEL) == change.new.get(LEVEL) {
-        let answer = crate::schemas::check(
-            registry,
-            &format!("/subjects/{}", escape(subject)),
-            &request(&change.new),
-        )?;
+        let answer = changes::check(registry, subject, &request(&change.new))?;
         if answer["is_compatible"] != true {
             let reason = answer["messages"][0].as_str().unwrap_or_default();
             return Err(ToolExit::error(format!("the schema is not compatible with the subject. {reason}")));
@@ -189,21 +187,18 @@ pub fn check(
 }
 
 pub fn write(registry: &Registry, subject: &str, change: &Change) -> Result<(), Error> {
-    let subject = escape(subject);
+    let path = format!("/subjects/{}", escape(subject));
     if change.action == Action::Delete {
-        return registry.call("DELETE", &format!("/subjects/{subject}"), None).map(drop);
+        return changes::delete(registry, &path, false);
     }
     // The level comes first, because it decides whether the schema is accepted.
-    if let Some((_, level)) = change.fields().find(|(key, _)| *key == LEVEL) {
-        let body = level.map(|level| json!({ LEVEL: level }));
-        registry.call(
-            if body.is_some() { "PUT" } else { "DELETE" },
-            &format!("/config/{subject}"),
-            body.as_ref(),
-        )?;
+    match change.fields().find(|(key, _)| *key == LEVEL) {
+        Some((_, Some(level))) => changes::set_level(registry, Some(subject), level)?,
+        Some((_, None)) => changes::remove_level(registry, subject)?,
+        None => {}
     }
     if change.fields().any(|(key, _)| key != LEVEL) {
-        registry.call("POST", &format!("/subjects/{subject}/versions"), Some(&request(&change.new)))?;
+        registry.call("POST", &format!("{path}/versions"), Some(&request(&change.new)))?;
     }
     Ok(())
 }

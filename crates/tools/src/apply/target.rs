@@ -1,5 +1,6 @@
 //! The cluster with its services, and the steps of a run: plan, check, write, and confirm.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use barnabas_schema_client::Registry;
@@ -11,7 +12,7 @@ use super::resource::{Id, Kind, Lists, Resources};
 use super::{acls, connectors, quotas, schemas, topics, users};
 use crate::ToolExit;
 use crate::connectors::Worker;
-use crate::services::{self, CONNECT_URL, REGISTRY_URL};
+use crate::services::{self, Purpose, Search, Service};
 
 /// Brokers learn of a change a moment after the controller has confirmed it.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,12 +26,22 @@ pub struct Target {
     properties: Properties,
     registry: Option<Registry>,
     worker: Option<Worker>,
+    /// Why the service of a kind was not found.
+    missing: BTreeMap<Kind, String>,
 }
 
 impl Target {
     /// `properties` are those of the client, with the keys of the services.
     pub fn new(admin: Admin, properties: Properties, scope: Scope) -> Target {
-        Target { admin, scope, protection: Protection::default(), properties, registry: None, worker: None }
+        Target {
+            admin,
+            scope,
+            protection: Protection::default(),
+            properties,
+            registry: None,
+            worker: None,
+            missing: BTreeMap::new(),
+        }
     }
 
     fn protocol(&self) -> String {
@@ -52,50 +63,34 @@ impl Target {
         }
     }
 
-    /// Finds the service that a kind needs, and returns false if there is none. A service on this machine may belong to
-    /// another cluster, so none is taken on trust.
+    /// Finds the service that a kind needs, and returns false if there is none.
     pub async fn find_service(&mut self, kind: Kind) -> Result<bool, ToolExit> {
-        if kind == Kind::Schemas && self.registry.is_none() {
-            if !self.properties.contains_key(REGISTRY_URL) {
-                let found = services::registry_in_nodes(&self.admin, self.protocol() == "PLAINTEXT").await;
-                let Ok(Some(url)) = found else { return Ok(false) };
-                self.properties.insert(REGISTRY_URL.to_owned(), url);
-            }
-            self.registry = Some(services::registry(&self.properties)?);
+        let service = match kind {
+            _ if self.missing.contains_key(&kind) => return Ok(false),
+            Kind::Schemas if self.registry.is_none() => Service::Registry,
+            Kind::Connectors if self.worker.is_none() => Service::Connect,
+            _ => return Ok(true),
+        };
+        let search =
+            Search::start(service, Purpose::Apply, self.properties.clone(), Some(&self.admin.cluster));
+        match search.await.finish() {
+            Ok(found) if kind == Kind::Schemas => self.registry = Some(services::registry(&found.accept())?),
+            Ok(found) => self.worker = Some(Worker::from_properties(&found.accept())?),
+            Err(missing) => drop(self.missing.insert(kind, missing.describe(service))),
         }
-        if kind == Kind::Connectors && self.worker.is_none() {
-            if !self.properties.contains_key(CONNECT_URL) {
-                if !self.has_local_worker().await? {
-                    return Ok(false);
-                }
-                self.properties.insert(CONNECT_URL.to_owned(), crate::connectors::DEFAULT_URL.to_owned());
-            }
-            self.worker = Some(Worker::from_properties(&self.properties)?);
-        }
-        Ok(true)
+        Ok(!self.missing.contains_key(&kind))
     }
 
-    async fn has_local_worker(&self) -> Result<bool, ToolExit> {
-        if !self.admin.cluster.config().bootstrap_servers.iter().all(|server| services::is_local(server)) {
-            return Ok(false);
-        }
-        let Some(id) = self.admin.metadata(Some(&[])).await?.cluster_id else { return Ok(false) };
-        let worker = Worker::from_properties(
-            &[(CONNECT_URL.to_owned(), crate::connectors::DEFAULT_URL.to_owned())].into(),
-        )?;
-        Ok(worker.call("GET", "/", None).is_ok_and(|about| about["kafka_cluster_id"] == id.as_str()))
+    pub fn why_missing(&self, kind: Kind) -> &str {
+        self.missing.get(&kind).map_or("", String::as_str)
     }
 
     fn registry(&self) -> Result<&Registry, ToolExit> {
-        self.registry.as_ref().ok_or_else(|| {
-            ToolExit::error("no schema registry was found. Name it with --schema-registry-url")
-        })
+        self.registry.as_ref().ok_or_else(|| ToolExit::error(self.why_missing(Kind::Schemas)))
     }
 
     fn worker(&self) -> Result<&Worker, ToolExit> {
-        self.worker
-            .as_ref()
-            .ok_or_else(|| ToolExit::error("no Connect worker was found. Name it with --connect-url"))
+        self.worker.as_ref().ok_or_else(|| ToolExit::error(self.why_missing(Kind::Connectors)))
     }
 
     /// Reads at least the wanted resources, or all of the kind.

@@ -63,6 +63,7 @@ pub fn of_flag(tool: &str, flag: &str, words: &[String], typed: &str) -> Vec<Str
         }
         ("--offset", _) if tool == "consume" => Vec::new(),
         ("--format", _) if tool == "schemas" => ["avro", "json", "protobuf"].map(String::from).into(),
+        ("--set", _) if tool == "schemas" => crate::schemas::LEVELS.map(String::from).into(),
         ("--subject", _) => service_names(crate::schemas::names, "--schema-registry-url", words),
         ("--connector", _) => service_names(crate::connectors::names, "--connect-url", words),
         ("--delete-config", _) if tool == "topics-alter" => {
@@ -137,7 +138,8 @@ fn service_names(
     words: &[String],
 ) -> Vec<String> {
     let given = |flag: &str| Some(format!("{flag}={}", unquoted(value_of(words, flag)?)));
-    let arguments: Vec<String> = [url_flag, "--command-config"].into_iter().filter_map(given).collect();
+    let arguments: Vec<String> =
+        [url_flag, "--bootstrap-server", "--command-config"].into_iter().filter_map(given).collect();
     let (sender, answer) = std::sync::mpsc::channel();
     std::thread::spawn(move || sender.send(names(&arguments).unwrap_or_default()).is_ok());
     serde_json::from_value(answer.recv_timeout(TIMEOUT).unwrap_or_default()).unwrap_or_default()

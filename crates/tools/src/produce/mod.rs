@@ -105,7 +105,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     connecting::block_on(async {
         let admin = crate::admin::connect_to(connecting::admin_cluster(&properties)?, "metadata").await?;
         topics::chosen_partitions(&admin, topic, template.partition.as_slice()).await?;
-        let encoder = Encoder::new(parsed, services::registry_of_cluster(parsed, &admin).await?, topic)?;
+        let encoder =
+            Encoder::new(parsed, services::registry_for_writing(parsed, &admin, topic).await?, topic)?;
         let schema = encoder.describe();
         let cluster = connecting::logging_cluster(&properties)?;
         let mut config = ProducerConfig::from_properties(&properties)?;

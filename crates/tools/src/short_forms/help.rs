@@ -84,13 +84,13 @@ fn form_help(form: &Form) -> String {
         form.flags.iter().filter_map(|flag| flag_help(tool, flag)).collect();
     let row = |left: &str, right: &str| (left.to_owned(), right.to_owned());
     if let Some(option) = form.address_option() {
-        rows.extend(match option {
-            "bootstrap-server" => Some(row(
-                "--bootstrap-server <host:port,…>",
-                "The brokers to connect to (default: localhost:9092).",
-            )),
-            _ => flag_help(tool, option),
-        });
+        if option != "bootstrap-server" {
+            rows.extend(flag_help(tool, option));
+        }
+        rows.push(row(
+            "--bootstrap-server <host:port,…>",
+            "The brokers to connect to (default: localhost:9092).",
+        ));
         rows.push(row("--profile <name>", "A cluster of barnabas profiles (default: $BARNABAS_PROFILE)."));
         rows.push(row(
             "--command-config <file>",

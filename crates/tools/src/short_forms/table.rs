@@ -220,7 +220,9 @@ pub const FORMS: &[Form] = &[
     form("schemas", "check", "schemas", &["--check", "--subject", "{}"]).for_name("SUBJECT")
         .about("Fails if the subject would refuse a schema. Changes nothing.", &["file", "format", "reference", "allow-new", "json"]),
     form("schemas", "delete", "schemas", &["--delete", "--subject", "{}"]).for_name("SUBJECT...")
-        .about("Deletes subjects. Records with their schemas stay readable.", &["schema-version"]),
+        .about("Deletes subjects. Records with their schemas stay readable, unless you add --permanent.", &["schema-version", "permanent"]),
+    form("schemas", "compatibility", "schemas", &["--compatibility", "--subject", "{}"]).for_name("[SUBJECT]")
+        .about("Shows or sets the compatibility level of a subject, or the registry's default.", &["set", "unset", "global", "allow-new", "json"]),
     form("connectors", "list", "connectors", &["--list"]).about("Lists the connectors with their states.", &["json"]),
     form("connectors", "plugins", "connectors", &["--plugins"]).about("Lists the classes of connectors.", &["json"]),
     form("connectors", "describe", "connectors", &["--describe", "--connector", "{}"]).for_name("NAME")
@@ -228,7 +230,7 @@ pub const FORMS: &[Form] = &[
     form("connectors", "create", "connectors", &["--create", "--connector", "{}"]).for_name("NAME")
         .about("Creates a connector.", &["file", "config"]),
     form("connectors", "update", "connectors", &["--update", "--connector", "{}"]).for_name("NAME...")
-        .about("Changes some keys of a config.", &["config", "delete-config"]),
+        .about("Changes some keys of a config, or replaces it by a file.", &["file", "config", "delete-config"]),
     form("connectors", "pause", "connectors", &["--pause", "--connector", "{}"]).for_name("NAME...").about("Pauses connectors.", &[]),
     form("connectors", "resume", "connectors", &["--resume", "--connector", "{}"]).for_name("NAME...").about("Lets paused or stopped connectors run.", &[]),
     form("connectors", "stop", "connectors", &["--stop", "--connector", "{}"]).for_name("NAME...").about("Stops connectors and ends their tasks.", &[]),

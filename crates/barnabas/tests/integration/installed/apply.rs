@@ -60,9 +60,9 @@ fn a_node_creates_the_file_and_the_command_changes_it() {
     write("{topics: [name: extra, name: 007]}");
     let kept = apply(0, "cluster.yaml --delete topics", "Nothing to change.");
     assert!(kept.contains("= topic dlq.jobs") && kept.contains("= topic orders"), "{kept}");
-    let without_worker =
+    let without_url =
         format!("barnabas apply cluster.yaml --delete topics --bootstrap-server 127.0.0.1:{}", node.port);
-    user.expect(1, &without_worker, "Name a worker with --connect-url");
+    user.expect(0, &without_url, "= topic orders");
 
     let rest = "users: []\nquotas: []\nacls: []\nschemas: []\nconnectors: []\n...\n";
     write("topics: [{name: orders}]\n");

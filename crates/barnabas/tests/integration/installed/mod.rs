@@ -6,6 +6,7 @@ mod commands;
 mod connect;
 mod console;
 mod consume;
+mod discovery;
 mod http;
 mod mirrors;
 mod mistakes;

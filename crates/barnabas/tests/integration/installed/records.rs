@@ -181,6 +181,13 @@ fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
     schemas(1, "check t-value --file other.avsc", "is not compatible");
     std::fs::write(user.path("scaled.avsc"), ORDER.replace("\"scale\": 2", "\"scale\": 3")).unwrap();
     schemas(0, "check t-value --file scaled.avsc", "WARN The field Order.amount changes");
+    user.run(0, "echo 'schemas: [{subject: t-value, file: scaled.avsc}]' > scaled.yaml");
+    run(&user, 0, "barnabas apply scaled.yaml --dry-run", "WARN t-value: The field Order.amount changes");
+    schemas(1, "compatibility --set NONE", "add --global");
+    schemas(1, "compatibility t-valeu --set NONE", "There is no subject t-valeu");
+    schemas(0, "compatibility t-value --set none", "t-value is NONE.");
+    schemas(0, "compatibility --global --set FULL", "is FULL.");
+    schemas(0, "compatibility t-value --unset", "is FULL, the registry's default");
     schemas(1, "check t-valeu --file order.avsc", "There is no subject t-valeu");
     schemas(0, "check new-value --file order.avsc --allow-new", "is compatible");
     schemas(0, "list", "t-value  1        1   AVRO");
@@ -220,13 +227,14 @@ fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
     schemas(0, "delete t-value t-value2", "Deleted");
     assert_eq!(schemas(0, "list --json", ""), "[]\n");
     node.stop();
+    schemas(0, "delete t-value --permanent", "permanently");
+    schemas(1, "delete t-value --permanent", "40401");
 }
 
 #[test]
 fn a_connector_is_created_changed_and_deleted() {
     let user = User::new();
-    let (node, addresses) = node_with_profile(&user, "--connect");
-    run(&user, 0, &format!("barnabas profiles set p --connect-url {}", addresses["connect"]), "");
+    let (node, _) = node_with_profile(&user, "--connect");
     run(&user, 0, "echo tea > in; printf 'connector.class=FileStreamSource\\nfile=in\\n' > f", "");
     run(&user, 0, "barnabas topics create a b", "");
     wait_until(|| run(&user, 0, "barnabas connectors list; true", "").starts_with("NAME"));
@@ -250,6 +258,9 @@ fn a_connector_is_created_changed_and_deleted() {
     wait_until(|| run(&user, 0, "barnabas connectors list", "").contains("PAUSED"));
     run(&user, 0, "barnabas connectors describe c", "  topic=b\n");
     run(&user, 0, "barnabas connectors describe c --json > saved.json", "");
+    run(&user, 1, "barnabas connectors update none --file saved.json", "404");
+    run(&user, 0, "barnabas connectors update c --file f --config topic=z", "Removed keys: topik");
+    run(&user, 0, "barnabas connectors describe c", "  topic=z\n");
     run(&user, 1, "barnabas connectors delete none c", "Deleted connector c.");
     run(&user, 0, "barnabas connectors create d --file saved.json", "\"topik\" is unknown");
     node.stop();

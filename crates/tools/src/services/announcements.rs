@@ -1,0 +1,169 @@
+//! Asks the brokers where their services listen. Kafka's protocol has no request for that, so it is a read-only config of
+//! Barnabas' brokers, which needs no permission.
+
+use std::collections::BTreeMap;
+use std::net::{IpAddr, UdpSocket};
+use std::time::Duration;
+
+use client::{Cluster, Properties};
+use health::requests::{ask_brokers, fenced_brokers};
+use http_client::http::Uri;
+use protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
+use protocol::messages::describe_configs_response::DescribeConfigsResult;
+use serde::{Deserialize, Serialize};
+
+use super::{Service, credentials};
+
+/// Its value has one announcement in each line, as JSON.
+const KEY: &str = "barnabas.service.addresses";
+/// Brokers without that key show these to users who may read their configs.
+const REGISTRY_LISTENER: &str = "barnabas.schema.registry.listener";
+const EXTERNAL_REGISTRY: &str = "confluent.schema.registry.url";
+/// The resource type of a broker in DescribeConfigs.
+const BROKER: i8 = 4;
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// An address of a node's service.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Announcement {
+    pub service: Service,
+    /// The host `0.0.0.0` stands for the broker's. `None` for a service outside the node, whose URL may be a secret.
+    pub url: Option<String>,
+    pub needs_login: bool,
+}
+
+/// What the brokers say about one service.
+#[derive(Default)]
+pub struct Survey {
+    pub cluster_id: Option<String>,
+    /// The URLs for this machine, each with whether it needs a login.
+    pub endpoints: Vec<(String, bool)>,
+    /// Why an announced service has no endpoint.
+    pub obstacle: Option<String>,
+    /// Why the cluster may have a service that was not announced.
+    pub doubt: Option<String>,
+}
+
+impl Survey {
+    pub async fn of(cluster: &Cluster, service: Service, properties: &Properties) -> Result<Survey, String> {
+        // Unlike a request, this fails at once if no broker is running.
+        let connect = async { Ok((cluster.any().await?, cluster.refresh(Some(&[])).await?)) };
+        let outcome: Result<_, client::Error> =
+            tokio::time::timeout(2 * TIMEOUT, connect).await.map_err(|_| "none responds")?;
+        let (connection, metadata) = outcome.map_err(|error| error.to_string())?;
+        let mut survey =
+            Survey { cluster_id: metadata.cluster_id.as_deref().map(str::to_owned), ..Survey::default() };
+        let ids = metadata.brokers.iter().map(|broker| broker.node_id).collect();
+        let mut results = describe(cluster, ids, &[KEY]).await;
+        if service == Service::Registry {
+            let older =
+                results.extract_if(.., |_, result| result.error_code == 0 && result.configs.is_empty());
+            let older = older.map(|(id, _)| id).collect();
+            results.extend(describe(cluster, older, &[REGISTRY_LISTENER, EXTERNAL_REGISTRY]).await);
+        }
+        for broker in &metadata.brokers {
+            let id = broker.node_id;
+            match results.get(&id) {
+                None => survey.doubt = Some(format!("broker {id} does not respond")),
+                Some(result) if result.error_code != 0 => {
+                    survey.doubt = Some(format!(
+                        "broker {id} tells that only to users with DescribeConfigs on the cluster"
+                    ));
+                }
+                Some(result) => {
+                    for Announcement { url, needs_login, .. } in
+                        announcements(result, properties).into_iter().filter(|found| found.service == service)
+                    {
+                        match locate(url.as_deref(), &broker.host) {
+                            Ok(url) if survey.endpoints.iter().any(|(known, _)| *known == url) => {}
+                            Ok(url) => survey.endpoints.push((url, needs_login)),
+                            Err(obstacle) => survey.obstacle = Some(obstacle),
+                        }
+                    }
+                }
+            }
+        }
+        // A node that is down may be the only one with the service.
+        if survey.endpoints.is_empty()
+            && let Some(id) = fenced_brokers(&connection).await.unwrap_or_default().first()
+        {
+            survey.doubt = Some(format!("broker {id} is down"));
+        }
+        Ok(survey)
+    }
+}
+
+async fn describe(cluster: &Cluster, ids: Vec<i32>, keys: &[&str]) -> BTreeMap<i32, DescribeConfigsResult> {
+    let request = |id: i32| {
+        let resource = DescribeConfigsResource {
+            resource_type: BROKER,
+            resource_name: id.to_string().into(),
+            configuration_keys: Some(keys.iter().map(|key| (*key).into()).collect()),
+        };
+        (id, DescribeConfigsRequest { resources: vec![resource], ..Default::default() })
+    };
+    let responses = ask_brokers(cluster, ids.into_iter().map(request).collect(), TIMEOUT).await;
+    responses.into_iter().filter_map(|(id, mut response)| Some((id, response.results.pop()?))).collect()
+}
+
+fn announcements(result: &DescribeConfigsResult, properties: &Properties) -> Vec<Announcement> {
+    let value = |key: &str| {
+        let config = result.configs.iter().find(|config| config.name == key)?;
+        Some(config.value.as_deref().unwrap_or_default())
+    };
+    if let Some(lines) = value(KEY) {
+        // A later release may announce further services.
+        return lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
+    }
+    // The registry has the security of the node's safest listener, which is probably the client's.
+    let scheme = if credentials::has_tls(properties) { "https" } else { "http" };
+    let url = match (value(EXTERNAL_REGISTRY), value(REGISTRY_LISTENER)) {
+        (Some(_), _) => None,
+        (None, Some(address)) if address.contains(':') => Some(format!("{scheme}://{address}")),
+        _ => return Vec::new(),
+    };
+    vec![Announcement { service: Service::Registry, url, needs_login: credentials::has_sasl(properties) }]
+}
+
+/// The URL for a client that reaches the service's node at `broker_host`.
+fn locate(url: Option<&str>, broker_host: &str) -> Result<String, String> {
+    let url = url.ok_or("it runs outside the nodes, which keep its URL secret")?;
+    if is_loopback(url) && !is_this_machine(broker_host) {
+        return Err(format!("it listens at {url} on {broker_host}, where other machines cannot reach it"));
+    }
+    let host = if broker_host.contains(':') { format!("[{broker_host}]") } else { broker_host.to_owned() };
+    let wildcard = ["//0.0.0.0:", "//[::]:"].into_iter().find(|wildcard| url.contains(wildcard));
+    Ok(wildcard.map_or_else(|| url.to_owned(), |wildcard| url.replace(wildcard, &format!("//{host}:"))))
+}
+
+/// Takes a URL or `host:port`.
+pub fn is_loopback(address: &str) -> bool {
+    let Ok(uri) = address.trim().parse::<Uri>() else { return false };
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
+}
+
+/// Only the machine's own addresses can be bound.
+fn is_this_machine(host: &str) -> bool {
+    UdpSocket::bind((host, 0)).is_ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_address_is_seen_from_the_client() {
+        for (announced, broker, expected) in [
+            (Some("https://0.0.0.0:1"), "kafka-1", Some("https://kafka-1:1")),
+            (Some("http://[::]:1"), "2001:db8::1", Some("http://[2001:db8::1]:1")),
+            (Some("http://registry:1"), "kafka-1", Some("http://registry:1")),
+            (Some("http://127.0.0.1:1"), "127.0.0.1", Some("http://127.0.0.1:1")),
+            (Some("http://127.0.0.1:1"), "2001:db8::1", None),
+            (Some("http://[::1]:1"), "2001:db8::1", None),
+            (None, "127.0.0.1", None),
+        ] {
+            assert_eq!(locate(announced, broker).ok().as_deref(), expected, "{announced:?} {broker}");
+        }
+    }
+}
