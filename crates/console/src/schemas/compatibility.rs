@@ -3,20 +3,14 @@
 use axum::Json;
 use axum::extract::Path;
 use axum::http::StatusCode;
-use barnabas_schema_client::{Error, Registry, escape};
+use barnabas_schema_client::{Error, Registry, changes};
 use gateway::{Access, ApiError, Body};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
+use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::versions::NewSchema;
-use super::{SubjectPath, call, find, get, parse, registry, subject_path};
-
-#[derive(Deserialize)]
-struct Config {
-    #[serde(rename = "compatibilityLevel")]
-    level: Option<String>,
-}
+use super::{SubjectPath, parse, registry};
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -39,6 +33,8 @@ pub struct CompatibilityVerdict {
     /// The version with which the schema conflicts.
     version: Option<i32>,
     reasons: Vec<Incompatibility>,
+    /// What is risky although the registry accepts it, such as another scale of a decimal.
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Serialize, ToSchema)]
@@ -48,28 +44,19 @@ struct Incompatibility {
     description: String,
 }
 
-fn config_path(subject: &str) -> String {
-    format!("/config/{}", escape(subject))
-}
-
 pub async fn default_level(registry: &Registry) -> Result<String, Error> {
-    let config: Config = get(registry, "/config".to_owned()).await?;
-    config
-        .level
-        .ok_or_else(|| Error::Unavailable("The schema registry names no compatibility level.".to_owned()))
+    registry.run(|registry| changes::level(registry, None)).await
 }
 
 /// The level that applies to a subject.
 pub async fn level(registry: &Registry, subject: &str) -> Result<String, Error> {
-    let config = find::<Config>(registry, format!("{}?defaultToGlobal=true", config_path(subject))).await?;
-    match config.and_then(|config| config.level) {
-        Some(level) => Ok(level),
-        None => default_level(registry).await,
-    }
+    let subject = subject.to_owned();
+    registry.run(move |registry| changes::level(registry, Some(&subject))).await
 }
 
 pub async fn has_own_level(registry: &Registry, subject: &str) -> Result<bool, Error> {
-    Ok(find::<Config>(registry, config_path(subject)).await?.is_some_and(|config| config.level.is_some()))
+    let subject = subject.to_owned();
+    registry.run(move |registry| changes::has_own_level(registry, &subject)).await
 }
 
 /// Sets the level of the subjects that have none of their own.
@@ -80,13 +67,8 @@ pub async fn set_default_level(
     Body(change): Body<CompatibilityChange>,
 ) -> Result<StatusCode, ApiError> {
     let level = change.level.ok_or_else(|| ApiError::bad_request("Send a level, such as BACKWARD."))?;
-    call(
-        super::registry_to_change(&access, None).await?,
-        "PUT",
-        "/config".to_owned(),
-        Some(json!({"compatibility": level})),
-    )
-    .await?;
+    let registry = super::registry_to_change(&access, None).await?;
+    registry.run(move |registry| changes::set_level(registry, None, &level)).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -99,21 +81,11 @@ pub async fn set_subject_level(
     Path(path): Path<SubjectPath>,
     Body(change): Body<CompatibilityChange>,
 ) -> Result<StatusCode, ApiError> {
-    let (registry, config) = (super::registry_to_change(&access, None).await?, config_path(&path.subject));
-    if let Some(level) = change.level {
-        call(registry, "PUT", config, Some(json!({"compatibility": level}))).await?;
-    } else if let Some(own) = find::<serde_json::Map<_, _>>(registry, config.clone()).await? {
-        // The registry can only delete the whole config, which may hold rules for the serializers.
-        if let Some((name, _)) =
-            own.iter().find(|(name, value)| *name != "compatibilityLevel" && !value.is_null())
-        {
-            let message = format!(
-                "The subject's config also sets {name}, which would be lost. Choose a level instead."
-            );
-            return Err(ApiError::new(409, message));
-        }
-        call(registry, "DELETE", config, None).await?;
-    }
+    let write = move |registry: &Registry| match change.level {
+        Some(level) => changes::set_level(registry, Some(&path.subject), &level),
+        None => changes::remove_level(registry, &path.subject),
+    };
+    super::registry_to_change(&access, None).await?.run(write).await?;
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -126,15 +98,20 @@ pub async fn check_schema(
     Path(path): Path<SubjectPath>,
     Body(schema): Body<NewSchema>,
 ) -> Result<Json<CompatibilityVerdict>, ApiError> {
-    let path = format!("/compatibility{}/versions?verbose=true", subject_path(&path.subject));
-    let checked = match call(registry(&access)?, "POST", path, schema.body()).await {
+    let request = schema.body().unwrap_or_default();
+    let work = move |registry: &Registry| preview(registry, &path.subject, &request);
+    Ok(Json(registry(&access)?.run_expensive(work).await?))
+}
+
+fn preview(registry: &Registry, subject: &str, request: &Value) -> Result<CompatibilityVerdict, Error> {
+    let checked = match changes::check(registry, subject, request) {
         Err(Error::Refused { code: 40401, .. }) => Checked { is_compatible: true, messages: Vec::new() },
         Err(Error::Refused { status: 422, message, .. }) => {
             Checked { is_compatible: false, messages: vec![message] }
         }
         outcome => parse(outcome?)?,
     };
-    Ok(Json(verdict(checked)))
+    Ok(CompatibilityVerdict { warnings: changes::warnings(registry, subject, request), ..verdict(checked) })
 }
 
 /// The messages look like JSON, but quote nothing inside their texts. A message of an unknown form stays whole.

@@ -8,7 +8,7 @@ mod versions;
 
 use std::sync::Arc;
 
-use barnabas_schema_client::{Error, Registry, escape};
+use barnabas_schema_client::{Error, Registry, changes, escape};
 use gateway::{Access, ApiError, Routes, routes};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
@@ -101,14 +101,6 @@ fn parse<T: DeserializeOwned>(answer: Value) -> Result<T, Error> {
     serde_json::from_value(answer).map_err(unusable)
 }
 
-/// A registry deletes permanently only what it has deleted softly before.
 async fn delete(registry: &Registry, path: String, Deletion { permanent }: Deletion) -> Result<(), Error> {
-    match call(registry, "DELETE", path.clone(), None).await {
-        Err(Error::Refused { code: 40404 | 40406, .. }) if permanent => {}
-        outcome => drop(outcome?),
-    }
-    if permanent {
-        call(registry, "DELETE", format!("{path}?permanent=true"), None).await?;
-    }
-    Ok(())
+    registry.run(move |registry| changes::delete(registry, &path, permanent)).await
 }

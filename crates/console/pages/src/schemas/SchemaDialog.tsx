@@ -43,10 +43,12 @@ export function SchemaDialog({ latest }: { latest?: Version }) {
   const subject = latest?.subject ?? name.trim();
   const body = { schema_type: type, schema, references };
   const draft = JSON.stringify([subject, body]);
+  const warnings = checked?.draft === draft ? checked.verdict.warnings : [];
   const check = async () => {
     const verdict = await send<Verdict>("POST", api`/subjects/${subject}/versions/preview`, body);
     setChecked({ draft, verdict });
-    return verdict.is_compatible;
+    // A warning stops the registration until the user has seen it.
+    return verdict.is_compatible && verdict.warnings.every((warning) => warnings.includes(warning));
   };
   const register = async () => {
     if (!(await check())) return;
@@ -64,7 +66,7 @@ export function SchemaDialog({ latest }: { latest?: Version }) {
   return (
     <Dialog title={title} isWide>
       <Form
-        submit={isReadOnly() ? t.check : t.register}
+        submit={isReadOnly() ? t.check : warnings.length > 0 ? t.registerAnyway : t.register}
         onSubmit={isReadOnly() ? check : register}
         onCancel={closeDialog}
       >
@@ -96,8 +98,17 @@ export function SchemaDialog({ latest }: { latest?: Version }) {
           </ActionButton>
         </div>
         {checked?.draft === draft && (
-          <div ref={reveal}>
+          <div class="stack tight" ref={reveal}>
             <VerdictNotice verdict={checked.verdict} />
+            {warnings.length > 0 && (
+              <Notice tone="warn" title={t.risky}>
+                {warnings.map((warning) => (
+                  <p key={warning}>
+                    <Visible text={warning} multiline />
+                  </p>
+                ))}
+              </Notice>
+            )}
           </div>
         )}
       </Form>

@@ -61,4 +61,6 @@ export interface Verdict {
   /** The version with which the schema conflicts. */
   version: number | null;
   reasons: { kind: string | null; description: string }[];
+  /** What is risky although the registry accepts it. */
+  warnings: string[];
 }

@@ -61,6 +61,11 @@ export default async function ({ cluster, visit }) {
   await user.press("Register");
   await user.see(/not compatible with version 1.*fragile/, user.dialog.getByRole("alert"));
   await user.look("schema-refused");
+  await user.fill("Schema", parcel().replace('"scale":2', '"scale":3'));
+  await user.press("Register");
+  await user.see("The field Parcel.price changes", user.dialog);
+  await user.see("Register anyway", user.dialog);
+  await user.look("schema-warning");
   await user.fill("Schema", parcel({ name: "fragile", type: "boolean", default: false }));
   await user.press("Check compatibility");
   await user.see("The schema is compatible");
