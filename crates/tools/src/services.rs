@@ -115,16 +115,25 @@ pub fn registry(properties: &Properties) -> Result<Registry, ToolExit> {
     Ok(registry)
 }
 
-/// The registry for reading a cluster's records. Fails if the cluster has one that cannot be used.
-pub async fn registry_of_cluster(parsed: &Parsed, admin: &Admin) -> Result<Option<Registry>, ToolExit> {
+/// Finishes a search that may wait for a registry. Fails if the cluster has one that cannot be used.
+pub type PendingRegistry = Box<dyn FnOnce() -> Result<Option<Registry>, ToolExit>>;
+
+/// The registry for reading a cluster's records.
+pub async fn registry_of_cluster(parsed: &Parsed, admin: &Admin) -> Result<PendingRegistry, ToolExit> {
     if parsed.has("raw") {
-        return Ok(None);
+        return Ok(Box::new(|| Ok(None)));
     }
     let service = Service::Registry;
-    match Search::start(service, Purpose::Records, properties(parsed)?, Some(&admin.cluster)).await.finish() {
-        Ok(found) => registry(&found.properties).map(Some),
-        // The caller warns of a record that has a schema.
-        Err(Missing::Absent(_) | Missing::Unknown(_)) => Ok(None),
+    let search = Search::start(service, Purpose::Records, properties(parsed)?, Some(&admin.cluster)).await;
+    let finish = move || match search.finish() {
+        Ok(found) => registry(&found.accept()).map(Some),
+        Err(Missing::Absent(_)) => Ok(None),
         Err(missing) => Err(missing.error(service)),
+    };
+    // A mistake on the command line is reported even if no record has a schema.
+    if parsed.has(service.option()) {
+        let registry = finish()?;
+        return Ok(Box::new(|| Ok(registry)));
     }
+    Ok(Box::new(finish))
 }

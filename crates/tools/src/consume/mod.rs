@@ -138,10 +138,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             }
             eprintln!("WARN {NO_MATCH}");
         }
-        match services::registry_of_cluster(parsed, &admin).await {
-            Err(error) if parsed.has("schema-registry-url") => return Err(error),
-            registry => printer.view.set_registry(registry),
-        }
+        printer.view.set_registry(services::registry_of_cluster(parsed, &admin).await?);
         let mut reader = Reader::new(admin, properties, topics, since, offset);
         let starts = reader.offsets(&partitions, since.unwrap_or(EARLIEST)).await?;
         let ends = reader.offsets(&partitions, until.unwrap_or(LATEST)).await?;

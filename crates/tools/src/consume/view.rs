@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use barnabas_schema_client::Registry;
+use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
 use client::ConsumerRecord;
 use record_view::{Conditions, Decoder, Filter, Format, Formats, Notice, Place, Record, Schemas};
 use serde::de::DeserializeOwned;
@@ -13,6 +13,7 @@ use serde::de::DeserializeOwned;
 use super::reader::partition_of;
 use super::topics::Topics;
 use crate::options::Parsed;
+use crate::services::PendingRegistry;
 use crate::{ToolExit, tool_exit};
 
 /// A key, a value, or the value of a header.
@@ -31,12 +32,20 @@ pub struct View {
     has_value_format: bool,
     is_raw: bool,
     schemas: Arc<Schemas>,
+    pending_registry: Option<PendingRegistry>,
     /// What a user is told if a record names a schema and there is no registry.
     registry_advice: String,
     /// Whether records that are not decoded make the result wrong.
     needs_fields: bool,
     decoders: BTreeMap<Arc<str>, Rc<Decoder>>,
     warnings: BTreeSet<&'static str>,
+}
+
+fn may_name_schema(record: &ConsumerRecord) -> bool {
+    let mut parts = record.key.iter().chain(&record.value);
+    // The first test spares text the cost of an error message.
+    parts.any(|bytes| matches!(bytes.first(), Some(0 | 1)) && Framed::read(None, bytes).is_ok())
+        || record.headers.iter().any(|header| header.key == KEY_HEADER || header.key == VALUE_HEADER)
 }
 
 impl View {
@@ -65,14 +74,23 @@ impl View {
             has_key_format: parsed.has("key-format"),
             has_value_format: parsed.has("value-format"),
             is_raw: parsed.has("raw"),
-            schemas: Arc::default(),
+            schemas: Schemas::new(None, !parsed.has("raw")),
+            pending_registry: None,
             registry_advice: "To decode it, give --schema-registry-url".to_owned(),
             decoders: BTreeMap::new(),
             warnings: BTreeSet::new(),
         })
     }
 
-    pub fn set_registry(&mut self, registry: Result<Option<Registry>, ToolExit>) {
+    pub fn set_registry(&mut self, registry: PendingRegistry) {
+        self.pending_registry = Some(registry);
+    }
+
+    /// Topics without schemas must not wait for a registry that does not respond.
+    fn find_registry_if_needed(&mut self, record: &ConsumerRecord) {
+        let Some(find) = self.pending_registry.take_if(|_| may_name_schema(record)) else { return };
+        let registry = find();
+        self.decoders.clear();
         if let Err(error) = &registry {
             self.registry_advice = error.clone().into_message();
         }
@@ -85,6 +103,7 @@ impl View {
     }
 
     pub fn selects(&mut self, record: &ConsumerRecord) -> Result<bool, ToolExit> {
+        self.find_registry_if_needed(record);
         if self.filter.selects_all() {
             return Ok(true);
         }
