@@ -49,7 +49,7 @@ pub async fn registry_for_writing(
             Err(missing) => missing,
         };
     let sample = tokio::time::timeout(SAMPLE_TIMEOUT, Box::pin(last_record(admin, topic))).await;
-    let has_schema = sample.ok().flatten().map(|record| has_schema_id(&record));
+    let has_schema = sample.ok().flatten().and_then(|record| has_schema_id(&record));
     let is_refused = match (&missing, has_schema) {
         (Missing::Absent(_), Some(true))
         | (Missing::Unknown(_), None)
@@ -72,12 +72,16 @@ pub async fn registry_for_writing(
     Ok(None)
 }
 
-fn has_schema_id(record: &ConsumerRecord) -> bool {
-    let value = record.value.as_deref().unwrap_or_default();
-    // Binary numbers begin with a zero too. Registries count their ids from 1, and stay far below this limit.
+/// `None` if the value may as well be a `Long`.
+fn has_schema_id(record: &ConsumerRecord) -> Option<bool> {
+    if record.headers.iter().any(|header| header.key == VALUE_HEADER) {
+        return Some(true);
+    }
+    let value = record.value.as_deref()?;
+    // Other binary data can begin with a zero too. Registries count their ids from 1, and stay far below this limit.
     let has_prefix =
         Framed::read(None, value).is_ok_and(|framed| matches!(framed.id, SchemaId::Id(1..0x100_0000)));
-    has_prefix || record.headers.iter().any(|header| header.key == VALUE_HEADER)
+    if has_prefix && value.len() == size_of::<i64>() { None } else { Some(has_prefix) }
 }
 
 fn allows(operations: i32, operation: AclOperation) -> bool {

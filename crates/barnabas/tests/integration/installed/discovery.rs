@@ -36,6 +36,8 @@ fn an_ordinary_user_writes_with_schemas_and_is_told_when_that_fails() {
 
     user.run(0, "barnabas profiles set shop --config schema.registry.basic.auth.user.info=shop:wrong");
     shop(1, "produce orders --value 5", "seem to have a schema");
+    user.run(0, r"printf '\0\0\0\0\1abc' > long");
+    shop(0, "produce notes --raw --format binary --file long", "");
     shop(0, "produce notes --value text", "written without a schema");
 
     admin(1, "connectors list", "not passed on without TLS");

@@ -226,9 +226,9 @@ fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
     run(&user, 0, "barnabas consume t --last 2", r#"{"is_paid":true,"coins":4}"#);
     schemas(0, "delete t-value t-value2", "Deleted");
     assert_eq!(schemas(0, "list --json", ""), "[]\n");
-    node.stop();
     schemas(0, "delete t-value --permanent", "permanently");
     schemas(1, "delete t-value --permanent", "40401");
+    node.stop();
 }
 
 #[test]
