@@ -38,6 +38,7 @@ const TARGETS: &[(&str, Target<'static>, &str)] = &[
     ("telemetry", Test("pushes"), ""),
     ("mirror-rules", Library, "fuzz"),
     ("tools", Library, "apply::tests::fuzz_"),
+    ("record-files", Library, "fuzz::"),
     ("tiering", Library, "fuzz"),
     ("broker", Test("integration"), "fuzz::"),
     ("quorum", Test("integration"), "fuzz::"),

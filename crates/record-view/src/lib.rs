@@ -22,4 +22,4 @@ pub use decode::{Decoded, Decoder, Format, Formats, encoding, hex};
 pub use field::{Field, Fields, unquoted};
 pub use filter::{Conditions, Filter, Matching};
 pub use record::{Place, Record};
-pub use with_schema::{MessageSchema, Notice, Schemas};
+pub use with_schema::{MessageSchema, NO_REGISTRY, Notice, Schemas};

@@ -16,7 +16,8 @@ use crate::record::Place;
 
 /// The requests about subjects that one reader makes.
 const REQUESTS_MAX: usize = 1000;
-const NO_REGISTRY: &str = "no schema registry is configured: set confluent.schema.registry.url on the node, or start \
+/// The cause and the remedy, for a console without a registry.
+pub const NO_REGISTRY: &str = "no schema registry is configured: set confluent.schema.registry.url on the node, or start \
                            the console with --schema-registry-url";
 
 /// The schema that a key or a value names.

@@ -1,19 +1,23 @@
 //! What a person wants to send, and the records that it gives. All of it is checked before the first record is sent.
 
+use std::io::Cursor;
+
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use bytes::Bytes;
-use client::{Header, ProducerRecord};
+use client::{ErrorCode, Header, ProducerRecord};
 use gateway::ApiError;
+use record_files::{Error, Import, Numbered, Options, Plan, Schemas, Target, Warnings};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::with_schema::DraftSchema;
+use super::draft_schemas::DraftSchema;
+use super::workers::Caller;
 
 const LINES_MAX: usize = 100_000;
 const HEADERS_MAX: usize = 100;
 /// All records of a request together. Each line repeats the key and the headers.
-pub const BYTES_MAX: usize = 32 << 20;
+const BYTES_MAX: usize = 32 << 20;
 
 /// How a text encodes bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, ToSchema)]
@@ -26,7 +30,7 @@ pub enum Encoding {
     Base64,
 }
 
-/// One message, or one for each line of the value.
+/// One message, one for each line of the value, or those of a file.
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = MessageDraft)]
@@ -49,10 +53,22 @@ pub struct Draft {
     each_line: bool,
     /// With `each_line`: each line starts with its key, which ends at this text.
     key_separator: Option<String>,
+    /// The value is a file, which is read as `barnabas produce --file` reads it, with the topic's schemas.
+    pub file: Option<DraftFile>,
     /// The key is JSON, and is encoded with this schema.
     pub key_schema: Option<DraftSchema>,
     /// The value, or each of its lines, is JSON, and is encoded with this schema.
     pub value_schema: Option<DraftSchema>,
+}
+
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct DraftFile {
+    /// Its extension is the default format.
+    name: String,
+    /// Flags of `barnabas produce`, such as `{"format": "csv", "key_field": "id"}`.
+    #[schema(value_type = Object)]
+    pub options: Options,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -88,69 +104,96 @@ fn from_hex(text: &str) -> Option<Vec<u8>> {
 }
 
 impl Draft {
-    /// The records, without topic and partition.
-    pub fn records(self) -> Result<Vec<ProducerRecord>, ApiError> {
+    /// It blocks.
+    pub fn records(
+        mut self,
+        topic: &str,
+        target: Target,
+        schemas: Schemas,
+        warnings: Warnings,
+        caller: &Caller,
+    ) -> Result<Vec<Numbered>, ApiError> {
+        let import =
+            Import { plan: self.plan()?, template: self.take_template(topic)?, schemas, target, warnings };
+        let value = self.value_encoding.bytes("value", self.value)?;
+        let mut records = Vec::new();
+        let mut bytes = 0;
+        let mut keep = |(line, record): Numbered| {
+            bytes += record_files::memory_of(&record);
+            if records.len() == LINES_MAX || bytes > BYTES_MAX {
+                return Err(Error::TooLarge(format!(
+                    "the limit is {LINES_MAX} lines, and {} MiB with their keys and headers. Split the file, or use barnabas produce",
+                    BYTES_MAX >> 20
+                )));
+            }
+            records.push((line, record));
+            if caller.has_gone() { Err(Error::Input("the request has ended".to_owned())) } else { Ok(()) }
+        };
+        let outcome = if self.file.is_some() {
+            import.read_file(&mut Cursor::new(value.unwrap_or_default()), &mut keep)
+        } else if self.each_line {
+            let text = text::decode(&value.unwrap_or_default())
+                .map_err(|fault| refusal(Error::Input(fault.to_string())))?;
+            import.read_values(&mut lines(&text), &mut keep)
+        } else {
+            import.read_values(&mut [(1, value.map(Vec::from))].into_iter(), &mut keep)
+        };
+        outcome.map_err(refusal)?;
+        if records.is_empty() {
+            return Err(ApiError::bad_request("Nothing was sent: the input is empty, or has no records."));
+        }
+        Ok(records)
+    }
+
+    fn plan(&self) -> Result<Plan, ApiError> {
+        if self.key_separator.is_some() && !self.each_line {
+            return Err(ApiError::bad_request(
+                "`key_separator` needs `each_line`. A `file` has it in its `options`.",
+            ));
+        }
+        let plan = match &self.file {
+            Some(_) if self.each_line => {
+                return Err(ApiError::bad_request("Give either `file` or `each_line`."));
+            }
+            Some(file) => Plan::new(file.options.clone(), &file.name),
+            None => {
+                Plan::new(Options { key_separator: self.key_separator.clone(), ..Options::default() }, "")
+            }
+        };
+        plan.map_err(refusal)
+    }
+
+    /// What all records share.
+    fn take_template(&mut self, topic: &str) -> Result<ProducerRecord, ApiError> {
         if self.headers.len() > HEADERS_MAX {
             return Err(ApiError::bad_request(format!("A message may have {HEADERS_MAX} headers at most.")));
         }
         let header = |header: DraftHeader| {
             Ok(Header { key: header.name, value: header.encoding.bytes("value of a header", header.value)? })
         };
-        let record = ProducerRecord {
-            key: self.key_encoding.bytes("key", self.key)?,
-            value: self.value_encoding.bytes("value", self.value)?,
-            headers: self.headers.into_iter().map(header).collect::<Result<_, ApiError>>()?,
-            ..ProducerRecord::default()
-        };
-        match (self.each_line, self.key_separator.as_deref()) {
-            (false, None) => Ok(vec![record]),
-            (true, None) => lines(&record, None),
-            (true, Some(separator)) if !separator.is_empty() && record.key.is_none() => {
-                lines(&record, Some(separator))
-            }
-            _ => Err(ApiError::bad_request(
-                "`key_separator` needs `each_line`, a text that is not empty, and no `key`.",
-            )),
-        }
+        Ok(ProducerRecord {
+            key: self.key_encoding.bytes("key", self.key.take())?,
+            partition: self.partition,
+            headers: self.headers.drain(..).map(header).collect::<Result<_, ApiError>>()?,
+            ..ProducerRecord::to(topic)
+        })
     }
 }
 
-/// One record for each line of the template's value.
-fn lines(template: &ProducerRecord, separator: Option<&str>) -> Result<Vec<ProducerRecord>, ApiError> {
-    let text = text::decode(template.value.as_deref().unwrap_or_default());
-    let text = text.map_err(|fault| ApiError::bad_request(format!("Nothing was sent: {fault}.")))?;
-    let headers =
-        template.headers.iter().map(|header| (header.key.len() + size_of::<Header>(), &header.value));
-    let parts = headers.chain([(0, &template.key)]);
-    let repeated: usize = parts.map(|(size, bytes)| size + bytes.as_ref().map_or(0, Bytes::len)).sum();
+/// The values of `each_line`. Unlike in a `file`, a line of spaces is none.
+fn lines(text: &str) -> impl Iterator<Item = (usize, Option<Vec<u8>>)> {
     // Old Mac programs end lines with a carriage return alone.
-    let all =
-        text.split(if text.contains('\n') { '\n' } else { '\r' }).map(|line| line.trim_end_matches('\r'));
-    let mut records = Vec::new();
-    for (line, number) in all.zip(1..).filter(|(line, _)| !text::trim(line).is_empty()) {
-        if records.len() == LINES_MAX || text.len() + records.len() * repeated > BYTES_MAX {
-            let limits =
-                format!("{LINES_MAX} lines, and {} MiB with their keys and headers", BYTES_MAX >> 20);
-            return Err(ApiError::new(
-                413,
-                format!("Nothing was sent: the limit is {limits}. Split the file."),
-            ));
-        }
-        let bytes = |text: &str| Some(Bytes::copy_from_slice(text.as_bytes()));
-        let (key, value) = match separator.map(|separator| line.split_once(separator).ok_or(separator)) {
-            None => (template.key.clone(), line),
-            Some(Ok((key, value))) => (bytes(key), value),
-            Some(Err(separator)) => {
-                return Err(ApiError::bad_request(format!(
-                    "Nothing was sent: line {number} has no {separator:?}."
-                )));
-            }
-        };
-        records.push(ProducerRecord { key, value: bytes(value), ..template.clone() });
-    }
-    if records.is_empty() {
-        Err(ApiError::bad_request("Nothing was sent: all lines are empty."))
-    } else {
-        Ok(records)
+    let all = (1..).zip(text.split(if text.contains('\n') { '\n' } else { '\r' }));
+    all.filter(|(_, line)| !text::trim(line).is_empty())
+        .map(|(number, line)| (number, Some(line.trim_end_matches('\r').into())))
+}
+
+fn refusal(error: Error) -> ApiError {
+    let text = format!("Nothing was sent: {error}.");
+    match error {
+        Error::Input(_) => ApiError::bad_request(text),
+        Error::Schema(_) => ApiError::new(422, text),
+        Error::TooLarge(_) => ApiError::of_code(ErrorCode::MessageTooLarge, text),
+        Error::Registry(error) => error.into(),
     }
 }

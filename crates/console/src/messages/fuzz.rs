@@ -151,7 +151,11 @@ fn drafts_and_cursors_are_read_or_refused() {
             json!({ "value": hex, "value_encoding": "hex", "each_line": true, "key_separator": separator });
         let draft = draft.to_string().into_bytes();
         let draft = if random.one_in(2) { mutate(&draft, random) } else { draft };
-        if let Ok(Ok(records)) = serde_json::from_slice(&draft).map(Draft::records) {
+        let target = record_files::Target::new(1, Default::default());
+        let warnings = record_files::Warnings::new(drop);
+        let records =
+            |draft: Draft| draft.records("t", target, Default::default(), warnings, &Caller::default());
+        if let Ok(Ok(records)) = serde_json::from_slice(&draft).map(records) {
             assert!(!records.is_empty());
         }
         if let Ok(cursor) = String::from_utf8_lossy(&mutate(b"0:15,1:20", random)).parse::<Cursor>() {

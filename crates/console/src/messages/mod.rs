@@ -6,6 +6,7 @@
 
 mod browse;
 mod draft;
+mod draft_schemas;
 mod events;
 mod export;
 #[cfg(test)]
@@ -18,7 +19,6 @@ mod scan;
 mod single;
 mod source;
 mod walk;
-mod with_schema;
 mod workers;
 
 use gateway::{Routes, routes};

@@ -1,16 +1,18 @@
 //! Sends messages with the caller's login, and waits until all replicas in sync have them.
 
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use axum::Json;
 use axum::extract::Path;
-use client::{Error, ErrorCode, Producer, ProducerConfig, ProducerRecord};
+use client::{Cluster, Error, ErrorCode, Producer, ProducerConfig, ProducerRecord};
 use gateway::{Access, ApiError, Body};
+use record_files::{Numbered, Progress, Target, Warnings};
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::draft::Draft;
+use super::draft_schemas;
 use super::scan::WHOLE_RECORD_BYTES_MAX;
 use super::source::{check_partition, describe, refusal};
 use super::workers::on_worker;
@@ -26,42 +28,68 @@ pub struct Sent {
     /// The place of the last message.
     partition: i32,
     offset: i64,
+    /// What `barnabas produce` would warn of.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
 }
 
-/// Sends one message, or one for each line of a text or a file.
+/// Sends one message, one for each line of a text, or those of a file.
 #[utoipa::path(post, path = "/api/clusters/{cluster_id}/topics/{topic}/messages", request_body = Draft,
     responses((status = 200, body = Sent)))]
 pub async fn produce_messages(
     access: Access,
     Path(path): Path<(String, String)>,
-    Body(mut draft): Body<Draft>,
+    Body(draft): Body<Draft>,
 ) -> Result<Json<Sent>, ApiError> {
-    let ((_, topic), partition) = (path, draft.partition);
-    let mut encoders = Vec::new();
-    for (schema, is_key) in [(draft.key_schema.take(), true), (draft.value_schema.take(), false)] {
-        if let Some(schema) = schema {
-            encoders.push(schema.find(&access, &topic, is_key).await?);
+    let (_, topic) = path;
+    let (report, reported) = mpsc::channel();
+    let warnings = Warnings::new(move |text| _ = report.send(text));
+    let progress = Progress::new(draft.file.as_ref().map_or(0, |file| file.options.skip), warnings.clone());
+    let schemas = draft_schemas::find(&access, topic.clone(), &draft, warnings.clone()).await?;
+    let (cluster, partitions) = connect(&access, &topic, draft.partition).await?;
+    let target = Target::describe(&access.admin(), &topic, partitions).await;
+    let name = topic.clone();
+    let records = on_worker(move |caller| draft.records(&name, target, schemas, warnings, caller)).await?;
+    let outcome = async { deliver(cluster, &topic, records?, progress).await }.await;
+    let warnings: Vec<String> = reported.try_iter().collect();
+    match outcome {
+        Ok(sent) => Ok(Json(Sent { warnings, ..sent })),
+        // A warning often names the cause of the error.
+        Err(mut error) => {
+            error.message.extend(warnings.iter().flat_map(|warning| [" ", warning.as_str()]));
+            Err(error)
         }
     }
-    let records = on_worker(move |caller| {
-        let mut records = draft.records()?;
-        encoders.into_iter().try_for_each(|encoder| encoder.encode(&mut records, caller))?;
-        Ok::<_, ApiError>(records)
-    });
-    let records = records.await??;
-    send(&access, &topic, partition, records).await.map(Json)
 }
 
-/// If some records fail, the error says how many were written.
+/// Sends records as they are.
 pub async fn send(
     access: &Access,
     topic: &str,
     partition: Option<i32>,
     records: Vec<ProducerRecord>,
 ) -> Result<Sent, ApiError> {
+    let (cluster, _) = connect(access, topic, partition).await?;
+    let records =
+        records.into_iter().map(|record| ProducerRecord { topic: topic.into(), partition, ..record });
+    deliver(cluster, topic, (1..).zip(records).collect(), Progress::new(0, Warnings::new(drop))).await
+}
+
+/// Connections of the request's own, and the number of the topic's partitions.
+async fn connect(access: &Access, topic: &str, partition: Option<i32>) -> Result<(Cluster, usize), ApiError> {
     let cluster = access.own_cluster().await?;
     let metadata = describe(&cluster, topic).await?;
     partition.map_or(Ok(()), |partition| check_partition(&metadata, partition))?;
+    Ok((cluster, metadata.partitions.len()))
+}
+
+/// If some records fail, the error says which were written.
+async fn deliver(
+    cluster: Cluster,
+    topic: &str,
+    records: Vec<Numbered>,
+    progress: Arc<Progress>,
+) -> Result<Sent, ApiError> {
     let config = ProducerConfig {
         max_block: TIMEOUT,
         delivery_timeout: TIMEOUT,
@@ -70,37 +98,26 @@ pub async fn send(
         max_request_bytes: WHOLE_RECORD_BYTES_MAX,
         ..ProducerConfig::default()
     };
-    let (producer, name, total) = (Producer::new(cluster, config), Arc::<str>::from(topic), records.len());
-    let (mut deliveries, mut failure) = (Vec::with_capacity(total), None);
+    let producer = Producer::new(cluster, config);
+    let total = records.len();
     for record in records {
-        match producer.send(ProducerRecord { topic: Arc::clone(&name), partition, ..record }).await {
-            Ok(delivery) => deliveries.push(delivery),
-            Err(error) => {
-                failure = Some((deliveries.len(), error));
-                break;
-            }
+        if !progress.send(&producer, record).await {
+            break;
         }
         tokio::task::coop::consume_budget().await;
     }
     producer.close().await;
-    let mut sent = Sent::default();
-    for (index, delivery) in deliveries.into_iter().enumerate() {
-        match delivery.wait().await {
-            Ok(place) => {
-                sent = Sent { count: sent.count + 1, partition: place.partition, offset: place.offset }
-            }
-            Err(error) if failure.as_ref().is_none_or(|(first, _)| index < *first) => {
-                failure = Some((index, error))
-            }
-            Err(_) => {}
-        }
-    }
-    let Some((index, error)) = failure else { return Ok(sent) };
+    let mut summary = progress.summary();
+    let count = summary.written as usize;
+    let Some((line, error)) = summary.failure.take() else {
+        let (partition, offset) = summary.last_place.map_or((0, 0), |place| (place.partition, place.offset));
+        return Ok(Sent { count, partition, offset, warnings: Vec::new() });
+    };
     let mut error = explained(error, topic);
     if total > 1 {
-        let (count, first) = (sent.count, index + 1);
+        let how_far = summary.how_far().map(|text| text + " ").unwrap_or_default();
         error.message =
-            format!("{count} of {total} messages were acknowledged. Message {first} failed: {error}");
+            format!("{count} of {total} messages were acknowledged. {how_far}Line {line} failed: {error}");
     }
     Err(error)
 }

@@ -10,6 +10,8 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
+use crate::Error;
+
 /// The value of `barnabas_dump`.
 pub const VERSION: u32 = 1;
 /// The mark is inside the string, so that it goes away when an edit replaces the string.
@@ -21,6 +23,8 @@ pub const BINARY_PREFIX: &str = "base64:";
 pub struct Origin {
     /// None if the record names its schema by a GUID.
     pub id: Option<i32>,
+    /// The name of the record or the message, or the title of the JSON Schema.
+    pub name: Option<String>,
     pub fingerprint: String,
     /// Encoding the text could give other bytes: it lacks Protobuf's unknown fields, for example.
     pub original: String,
@@ -32,7 +36,8 @@ impl Origin {
     /// Covers what must not be edited. `header` is the one with the schema id.
     pub fn own_checksum(&self, header: Option<&[u8]>) -> String {
         let id = self.id.unwrap_or(0).to_be_bytes();
-        hash(&[&id, self.fingerprint.as_bytes(), self.original.as_bytes(), header.unwrap_or_default()])
+        let name = self.name.as_deref().unwrap_or_default().as_bytes();
+        hash(&[&id, name, self.fingerprint.as_bytes(), self.original.as_bytes(), header.unwrap_or_default()])
     }
 }
 
@@ -67,4 +72,12 @@ pub fn text_of(bytes: &[u8]) -> Cow<'_, str> {
         Ok(text) if !is_binary && !text.starts_with(BINARY_PREFIX) => Cow::Borrowed(text),
         _ => Cow::Owned(format!("{BINARY_PREFIX}{}", BASE64_STANDARD.encode(bytes))),
     }
+}
+
+/// The reverse of [`text_of`].
+pub fn bytes_of(text: String) -> Result<Vec<u8>, Error> {
+    let Some(encoded) = text.strip_prefix(BINARY_PREFIX) else { return Ok(text.into()) };
+    BASE64_STANDARD
+        .decode(encoded)
+        .map_err(|_| Error::Input(format!("the text after {BINARY_PREFIX} is not base64")))
 }

@@ -2,6 +2,9 @@
 //! `docs/guides/dump-fix-replay.md` describes the fields.
 
 mod fields;
+mod reader;
+mod schemas;
 mod writer;
 
+pub(crate) use reader::Reader;
 pub use writer::{Record, Writer};

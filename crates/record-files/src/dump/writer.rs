@@ -125,6 +125,7 @@ impl Writer {
                 SchemaId::Id(id) => Some(id),
                 SchemaId::Guid(_) => None,
             },
+            name: stored.schema.record_name(&message),
             fingerprint: self.fingerprints.entry(framed.id).or_insert_with(|| fingerprint(stored)).clone(),
             original: BASE64_STANDARD.encode(bytes),
             checksum: String::new(),

@@ -1,261 +1,126 @@
-//! Turns the input of `produce` into keys and values that are not encoded yet.
+//! The input of `produce`. Lines from standard input are sent as they come. All other input is read twice, first only to
+//! check it. So a mistake in a file writes nothing, and the corrected file writes no duplicates.
 
-use std::io::{BufRead, IsTerminal, Read};
+use std::fs::File;
+use std::io::{self, BufRead, IsTerminal, Read};
 
-use encoding_rs::Encoding;
-use serde_json::Value;
+use record_files::{Error, Format, Import, Input, Numbered};
+use tempfile::SpooledTempFile;
 
-use super::csv_rows::{self, Example};
-use super::json_values;
 use crate::ToolExit;
 use crate::lines::Lines;
 use crate::options::Parsed;
 
-pub struct Draft {
-    /// The line on which the record begins.
-    pub line: usize,
-    pub key: Option<Vec<u8>>,
-    pub value: Option<Vec<u8>>,
-}
+/// More than this from a pipe goes into a temporary file.
+const PIPE_MEMORY_MAX: usize = 8 << 20;
+/// A dump shows within this many bytes.
+const START_BYTES_MAX: usize = 4096;
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Format {
-    Lines,
-    Json,
-    Csv,
-    /// All of the input is one record.
-    Binary,
-}
-
-enum Source {
-    StandardInput,
+pub enum Source {
+    StandardInput { may_be_dump: bool },
     File(String),
     Values(Vec<String>),
     Tombstone,
 }
 
-enum Key {
-    Fixed(Option<String>),
-    Field(String),
-    Separator(String),
-}
+type Sink<'a> = &'a mut dyn FnMut(Numbered) -> Result<(), Error>;
 
-pub struct Input {
-    source: Source,
-    format: Format,
-    /// Whether the input is read as lines only because nothing names its format.
-    assumes_lines: bool,
-    key: Key,
-    delimiter: Option<u8>,
-    encoding: Option<&'static Encoding>,
-}
-
-impl Input {
-    pub fn new(parsed: &Parsed) -> Result<Input, ToolExit> {
-        let source = match parsed.value("file")? {
-            Some("-") => Source::StandardInput,
-            Some(path) => Source::File(path.to_owned()),
-            None if parsed.has("tombstone") => Source::Tombstone,
-            None if parsed.has("value") => {
+impl Source {
+    pub fn new(parsed: &Parsed) -> Result<Source, ToolExit> {
+        Ok(match parsed.value("file")? {
+            Some(path) if path != "-" => Source::File(path.to_owned()),
+            _ if parsed.has("tombstone") => Source::Tombstone,
+            _ if parsed.has("value") => {
                 Source::Values(parsed.values("value").into_iter().map(String::from).collect())
             }
-            None => Source::StandardInput,
-        };
-        let format = format(parsed)?;
-        let key = match (parsed.value("key-field")?, parsed.value("key-separator")?) {
-            (Some(name), _) => Key::Field(name.to_owned()),
-            (_, Some(separator)) if separator.is_empty() || format != Format::Lines => {
-                return Err(ToolExit::error(
-                    "--key-separator needs a text, and lines. JSON and CSV have --key-field.",
-                ));
-            }
-            (_, Some(separator)) => Key::Separator(with_tab(separator).to_owned()),
-            _ => Key::Fixed(parsed.value("key")?.map(String::from)),
-        };
-        let delimiter = match parsed.value("delimiter")?.map(|text| with_tab(text).as_bytes()) {
-            None => None,
-            Some(&[byte]) if format == Format::Csv => Some(byte),
-            Some(_) => return Err(ToolExit::error("--delimiter needs one ASCII character, and CSV.")),
-        };
-        let unknown = || ToolExit::error("--encoding must be a name such as gbk, shift_jis or windows-1252.");
-        let encoding =
-            parsed.value("encoding")?.map(|name| Encoding::for_label(name.as_bytes()).ok_or_else(unknown));
-        if format == Format::Binary && encoding.is_some() {
-            return Err(ToolExit::error("--encoding cannot be used with --format binary."));
-        }
-        let assumes_lines = format == Format::Lines && !parsed.has("format") && !parsed.has("value");
-        Ok(Input { source, format, assumes_lines, key, delimiter, encoding: encoding.transpose()? })
+            _ => Source::StandardInput { may_be_dump: !parsed.has("format") },
+        })
     }
 
-    pub fn name(&self) -> String {
-        match &self.source {
-            Source::StandardInput => "standard input".to_owned(),
-            Source::File(path) => path.clone(),
-            Source::Values(_) => "--value".to_owned(),
-            Source::Tombstone => "--tombstone".to_owned(),
+    pub fn name(&self) -> &str {
+        match self {
+            Source::StandardInput { .. } => "standard input",
+            Source::File(path) => path,
+            Source::Values(_) => "--value",
+            Source::Tombstone => "--tombstone",
         }
     }
 
-    /// Whether each record is sent as soon as it is read.
-    pub fn is_stream(&self) -> bool {
-        matches!(self.source, Source::StandardInput)
-            && self.format == Format::Lines
-            && self.encoding.is_none()
-    }
-
-    pub fn stream(&self, example: Example) -> impl Iterator<Item = Result<Draft, String>> {
-        if std::io::stdin().is_terminal() {
-            eprintln!("Type one record a line, and Ctrl-D at the end.");
-        }
-        self.lines(std::io::stdin().lock(), example)
-    }
-
-    pub fn read_all(&self, example: Example) -> Result<Vec<Draft>, String> {
-        let bytes = match &self.source {
-            Source::Tombstone => return Ok(vec![Draft { value: None, ..self.draft(1, Vec::new())? }]),
+    /// `on_checked` gets the format between the two passes.
+    pub fn read(&self, import: &Import, on_checked: &dyn Fn(Format), send: Sink<'_>) -> Result<(), Error> {
+        let mut input = match self {
+            Source::Tombstone => return import.read_values(&mut [(1, None)].into_iter(), send).map(drop),
             Source::Values(values) => {
-                return values
-                    .iter()
-                    .zip(1..)
-                    .map(|(value, line)| self.draft(line, value.clone().into()))
-                    .collect();
+                let numbered = || (1..).zip(values.iter().map(|value| Some(value.clone().into())));
+                return twice(&mut |sink| import.read_values(&mut numbered(), sink), on_checked, send);
             }
-            Source::File(path) => std::fs::read(path),
-            Source::StandardInput => {
-                let mut bytes = Vec::new();
-                std::io::stdin().read_to_end(&mut bytes).map(|_| bytes)
-            }
-        };
-        let bytes = bytes.map_err(|error| error.to_string())?;
-        let values = match self.format {
-            Format::Binary => return Ok(vec![self.draft(1, bytes)?]),
-            Format::Lines => return self.lines(self.decode(&bytes)?.as_bytes(), example).collect(),
-            Format::Json => json_values::split(&self.decode(&bytes)?)?,
-            Format::Csv => csv_rows::as_json(&self.decode(&bytes)?, self.delimiter, &example)?,
-        };
-        values.into_iter().map(|(line, json)| self.draft(line, json.into())).collect()
-    }
-
-    fn decode(&self, bytes: &[u8]) -> Result<String, String> {
-        if bytes.starts_with(b"PK\x03\x04") {
-            return Err("this is a workbook or an archive. Save the sheet as CSV".to_owned());
-        }
-        let Some(encoding) = self.encoding else {
-            return text::decode(bytes).map_err(|fault| {
-                format!("{fault}, or name its --encoding. For one record of any bytes, use --format binary")
-            });
-        };
-        match encoding.decode(bytes) {
-            (text, _, false) => Ok(text.into_owned()),
-            _ => Err(format!("this is not text in {}", encoding.name())),
-        }
-    }
-
-    /// An empty line is no record, as it is none in JSON Lines and CSV.
-    fn lines(&self, input: impl BufRead, example: Example) -> impl Iterator<Item = Result<Draft, String>> {
-        let mut first_line = Vec::new();
-        Lines::new(input).zip(1..).filter_map(move |(bytes, line)| {
-            let mut bytes = match bytes {
-                Ok(bytes) => bytes,
-                Err(error) => return Some(Err(error.to_string())),
-            };
-            if line == 1 && (bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff")) {
-                return Some(Err("this is UTF-16. Give it with --file".to_owned()));
-            }
-            if line == 1 && bytes.starts_with("\u{feff}".as_bytes()) {
-                bytes.drain(..3);
-            }
-            if line == 1 && self.assumes_lines {
-                if let Some(advice) = other_format(&bytes, &example) {
-                    return Some(Err(advice.to_owned()));
+            Source::File(path) => open(path)?,
+            Source::StandardInput { .. } if !import.plan.has_plain_lines() => spool(&mut io::stdin())?,
+            Source::StandardInput { may_be_dump } => {
+                let mut stdin = io::stdin().lock();
+                if stdin.is_terminal() {
+                    eprintln!("Type one record a line, and Ctrl-D at the end.");
                 }
-                first_line.clone_from(&bytes);
-            }
-            if line == 2
-                && !matches!(self.key, Key::Separator(_))
-                && csv_rows::is_table(&std::mem::take(&mut first_line), &bytes)
-            {
-                eprintln!(
-                    "WARN The input looks like CSV, but each line is written as it is, including the header. For JSON \
-                     objects, add --format csv. --format lines turns this warning off."
-                );
-            }
-            (!bytes.is_empty()).then(|| self.draft(line, bytes))
-        })
-    }
-
-    fn draft(&self, line: usize, mut value: Vec<u8>) -> Result<Draft, String> {
-        if line == 1 && is_export(&value) {
-            eprintln!(
-                "WARN The input looks like the output of consume --json. Each whole object becomes a value: its key and \
-                 headers are not restored."
-            );
-        }
-        let key = match &self.key {
-            Key::Fixed(key) => key.clone().map(String::into_bytes),
-            Key::Field(name) => Some(field(&value, name).map_err(|reason| format!("line {line}: {reason}"))?),
-            Key::Separator(separator) => {
-                let at = value.windows(separator.len()).position(|window| window == separator.as_bytes());
-                let at = at.ok_or_else(|| format!("line {line}: there is no '{separator}' after a key"))?;
-                Some(value.drain(..at + separator.len()).take(at).collect())
+                let start =
+                    if *may_be_dump && !stdin.is_terminal() { read_start(&mut stdin)? } else { Vec::new() };
+                let mut all = start.as_slice().chain(stdin);
+                if record_files::begins_dump(&start) != Some(true) {
+                    return import.read_lines(&mut Lines::new(all), send).map(drop);
+                }
+                spool(&mut all)?
             }
         };
-        Ok(Draft { line, key, value: Some(value) })
+        twice(&mut |sink| import.read_file(&mut *input, sink), on_checked, send)
     }
 }
 
-/// Advice for a first line that clearly begins another format. Its lines would be records that no program can read.
-fn other_format(line: &[u8], example: &Example) -> Option<&'static str> {
-    let line = std::str::from_utf8(line).ok()?.trim();
-    if matches!(line, "{" | "[" | "[{") {
-        return Some(
-            "this is JSON that spans lines. Add --format json, or --format lines for one record per line",
-        );
-    }
-    let is_csv = !line.starts_with(['{', '[']) && csv_rows::is_header(line, example);
-    is_csv.then_some("line 1 is a header of CSV. Add --format csv")
+fn twice(
+    pass: &mut dyn FnMut(Sink<'_>) -> Result<Format, Error>,
+    on_checked: &dyn Fn(Format),
+    send: Sink<'_>,
+) -> Result<(), Error> {
+    let mut left = 0_u64;
+    on_checked(pass(&mut |_| {
+        left += 1;
+        Ok(())
+    })?);
+    let changed = || Error::Input("the file has changed while it was read".to_owned());
+    let outcome = pass(&mut |record| {
+        left = left.checked_sub(1).ok_or_else(changed)?;
+        send(record)
+    });
+    // A log file may have grown since the check. The import ends with the last record that was checked.
+    if left == 0 { Ok(()) } else { outcome.and(Err(changed())) }
 }
 
-/// Whether the value is a record with its position, as `consume --json`, rpk and kcat print it.
-fn is_export(value: &[u8]) -> bool {
-    value.starts_with(b"{")
-        && serde_json::from_slice::<Value>(value).is_ok_and(|object| {
-            let has = |name: &&str| object.get(name).is_some();
-            ["topic", "partition", "offset"].iter().all(has)
-                && ["value", "value_base64", "payload"].iter().any(has)
-        })
-}
-
-/// A tab is hard to type in a shell.
-fn with_tab(text: &str) -> &str {
-    if text == "\\t" { "\t" } else { text }
-}
-
-fn format(parsed: &Parsed) -> Result<Format, ToolExit> {
-    let named = parsed.value("format")?;
-    let extension = parsed.value("file")?.and_then(|path| Some(path.rsplit_once('.')?.1));
-    match named.or(extension).unwrap_or_default().to_ascii_lowercase().as_str() {
-        "csv" | "tsv" => Ok(Format::Csv),
-        "json" | "jsonl" | "ndjson" => Ok(Format::Json),
-        "lines" => Ok(Format::Lines),
-        "binary" if named.is_some() => Ok(Format::Binary),
-        _ if named.is_some() => Err(ToolExit::error("--format must be lines, json, csv or binary.")),
-        _ => Ok(Format::Lines),
-    }
-}
-
-fn field(json: &[u8], name: &str) -> Result<Vec<u8>, String> {
-    let Ok(Value::Object(fields)) = serde_json::from_slice(json) else {
-        return Err("--key-field needs a JSON object, or --format csv".to_owned());
-    };
-    match fields.get(name) {
-        Some(Value::String(text)) if !text.is_empty() => Ok(text.clone().into()),
-        // Other numbers may have been rounded.
-        Some(Value::Number(number)) if !number.is_f64() => Ok(number.to_string().into()),
-        Some(_) => Err(format!("the key field {name} must be a text that is not empty, or an integer")),
-        None => {
-            let names: Vec<&str> = fields.keys().map(String::as_str).collect();
-            Err(format!("there is no key field {name}, only: {}", names.join(", ")))
+/// Reads only until it is clear whether the input is a dump, because the next line may be a long time coming.
+fn read_start(input: &mut dyn BufRead) -> Result<Vec<u8>, Error> {
+    let mut start = Vec::new();
+    while record_files::begins_dump(&start).is_none() && start.len() < START_BYTES_MAX {
+        let bytes = input.fill_buf().map_err(|error| Error::Input(error.to_string()))?;
+        let length = bytes.len();
+        if length == 0 {
+            break;
         }
+        start.extend_from_slice(bytes);
+        input.consume(length);
     }
+    Ok(start)
+}
+
+fn open(path: &str) -> Result<Box<dyn Input>, Error> {
+    let mut file = File::open(path).map_err(|error| Error::Input(error.to_string()))?;
+    // A shell's `<(command)` names a pipe.
+    match file.metadata() {
+        Ok(metadata) if metadata.is_file() || metadata.is_dir() => Ok(Box::new(file)),
+        _ => spool(&mut file),
+    }
+}
+
+fn spool(pipe: &mut dyn Read) -> Result<Box<dyn Input>, Error> {
+    let mut copy = SpooledTempFile::new(PIPE_MEMORY_MAX);
+    io::copy(pipe, &mut copy).map_err(|error| {
+        Error::Input(format!("cannot copy it into a temporary file: {error}. Set TMPDIR, or give a --file"))
+    })?;
+    Ok(Box::new(copy))
 }

@@ -1,32 +1,26 @@
-//! `barnabas produce`: writes lines, JSON or CSV to a topic, encoded with the topic's schemas if it has any.
-//!
-//! All input but lines from standard input is read and encoded before the first record is sent. So a mistake in a file
-//! writes nothing, and the corrected file writes no duplicates.
+//! `barnabas produce`: writes lines, JSON, CSV or a dump to a topic, encoded with the topic's schemas if it has any.
+//! The crate `record-files` reads and encodes the input, as it does for the console.
 
-mod csv_rows;
-mod encoder;
 mod input;
-mod json_values;
-mod size_limit;
 
 use std::process::ExitCode;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 
+use barnabas_schema_client::Registry;
 use bytes::Bytes;
-use client::{Error, Header, Producer, ProducerConfig, ProducerRecord};
+use client::{Header, Producer, ProducerConfig, ProducerRecord};
+use record_files::{
+    Encoder, Error, Format, Import, Numbered, Options, Plan, Progress, Schemas, Summary, Target, Warnings,
+};
 use serde_json::json;
-use tokio::sync::SetOnce;
 use tokio::sync::mpsc::{self, Receiver};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::interrupted::{interrupted, interrupted_later};
 use crate::options::{CommandLine, Parsed, flag, integer, text};
 use crate::output::say;
 use crate::{ToolExit, connecting, services, topics};
-use encoder::Encoder;
-use input::{Draft, Input};
-pub use json_values::compact;
-use size_limit::SizeLimit;
+use input::Source;
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "produce",
@@ -38,9 +32,21 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         text(
             "format",
             "name",
-            "lines, json, csv, or binary for a single record (default: by the file's extension, or else lines).",
+            "lines, json, csv, mysql, dump, or binary for a single record (default: dump for a dump, by the file's extension, or lines).",
         ),
         text("delimiter", "character", "The delimiter of CSV (default: found in the file)."),
+        integer(
+            "header-line",
+            "number",
+            "The line with the names of the columns of CSV (default: found in the file).",
+        ),
+        text("null", "text", "A cell of CSV with this text and without quotes is null."),
+        text("time-zone", "zone", "The zone of the timestamps in CSV that have no offset, such as UTC."),
+        text(
+            "epoch-unit",
+            "unit",
+            "s, ms, us or ns, for timestamps in CSV that are numbers (default: by their size).",
+        ),
         text("encoding", "name", "The input's encoding if it is not Unicode, such as gbk or windows-1252."),
         text("key", "text", "The key of all records."),
         text("key-field", "name", "Takes the key from this field of JSON or this column of CSV."),
@@ -48,6 +54,19 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         flag("tombstone", "With --key: writes one record without a value."),
         text("header", "name=value", "A header of all records. Can be repeated."),
         integer("partition", "number", "The partition (default: by the key)."),
+        flag("keep-partitions", "Writes each record of a dump to the partition that it had."),
+        text(
+            "timestamps",
+            "keep|now",
+            "The timestamps of a dump's records (default: keep, but refuse records older than the retention).",
+        ),
+        text("from-topic", "name", "Takes only this topic from a dump. Can be repeated."),
+        integer(
+            "skip",
+            "count",
+            "Leaves out this many records at the start, to continue after a partial write.",
+        ),
+        flag("allow-rounding", "Accepts numbers with more digits than their float or double holds."),
         text("subject", "name", "The subject of the values' schema (default: TOPIC-value, if it exists)."),
         text("message", "name", "The full name of the Protobuf message (default: the first)."),
         flag("raw", "Writes the bytes as they are, without a schema."),
@@ -61,6 +80,8 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "orders --key-separator : < lines.txt",
         "orders --file orders.csv --key-field id",
         "orders --file orders.json",
+        "orders --file orders.dump.jsonl --keep-partitions",
+        "orders --file orders.tsv --format mysql --time-zone UTC",
         "orders --key 7 --tombstone",
         "images --key logo --file logo.png --format binary",
     ],
@@ -76,17 +97,11 @@ const ALTERNATIVES: [&[&str]; 6] = [
     &["raw", "schema-registry-url"],
 ];
 
-/// A record, and the line of the input on which it begins.
-type NumberedRecord = (usize, ProducerRecord);
+/// The bytes of the records that are read, and that the producer has not taken yet. A larger record waits alone.
+const QUEUE_BYTES_MAX: usize = 8 << 20;
 
-#[derive(Default)]
-struct Outcome {
-    /// The records that the producer has taken.
-    queued: AtomicU64,
-    written: AtomicU64,
-    failed: AtomicU64,
-    first_error: SetOnce<()>,
-}
+/// A record with its share of the queue, or the error that ends the input.
+type Queued = Result<(Numbered, OwnedSemaphorePermit), String>;
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
@@ -96,26 +111,33 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     ALTERNATIVES.iter().try_for_each(|names| parsed.at_most_one(names))?;
     let topic = parsed.required("topic")?;
     let template = ProducerRecord {
+        key: parsed.value("key")?.map(|key| key.to_owned().into()),
         partition: parsed.number("partition")?,
         headers: parsed.values("header").into_iter().map(header).collect::<Result<_, _>>()?,
         ..ProducerRecord::to(topic)
     };
-    let input = Input::new(parsed)?;
+    let source = Source::new(parsed)?;
+    let options = options(parsed)?;
+    let warnings = Warnings::new(|text| eprintln!("WARN {text}"));
+    let progress = Progress::new(options.skip, warnings.clone());
+    let plan = Plan::new(options, source.name()).map_err(|error| ToolExit::error(format!("{error}.")))?;
     let properties = connecting::record_client_properties(parsed)?;
     connecting::block_on(async {
         let admin = crate::admin::connect_to(connecting::admin_cluster(&properties)?, "metadata").await?;
-        topics::chosen_partitions(&admin, topic, template.partition.as_slice()).await?;
-        let encoder =
-            Encoder::new(parsed, services::registry_for_writing(parsed, &admin, topic).await?, topic)?;
-        let schema = encoder.describe();
+        let partitions = topics::chosen_partitions(&admin, topic, template.partition.as_slice()).await?;
+        let registry = services::registry_for_writing(parsed, &admin, topic).await?;
+        let schemas = schemas(parsed, registry, topic)?;
         let cluster = connecting::logging_cluster(&properties)?;
         let mut config = ProducerConfig::from_properties(&properties)?;
-        let limit = SizeLimit::apply(&admin, topic, &properties, &mut config).await;
+        let mut target = Target::describe(&admin, topic, partitions.len()).await;
+        target.configure(&properties, &mut config);
+        let import = Arc::new(Import { plan, template, schemas, target, warnings });
         let producer = Producer::new(cluster, config);
         // After a signal, the tool would otherwise go on sending until `delivery.timeout.ms`.
         producer.end_with_runtime();
-        let outcome = Arc::new(Outcome::default());
-        let sent = send_all(&producer, records(input, encoder, template, limit), &outcome).await;
+        let format = Arc::new(OnceLock::new());
+        let sent =
+            send_all(&producer, records(source, Arc::clone(&import), Arc::clone(&format)), &progress).await;
         // A signal must not be lost while the brokers are awaited.
         let is_interrupted = matches!(sent, Err(ToolExit::Code(_)));
         let signal = async { if is_interrupted { interrupted_later().await } else { interrupted().await } };
@@ -123,10 +145,57 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             () = producer.close() => sent,
             stop = signal => Err(stop),
         };
-        report(&outcome, topic, schema, parsed.has("json"));
-        sent?;
-        if outcome.first_error.get().is_some() { Err(ToolExit::Code(1)) } else { Ok(()) }
+        let summary = progress.summary();
+        let sent = sent.and(summary.failure.as_ref().map_or(Ok(()), |_| Err(ToolExit::Code(1))));
+        let schema = import.schema_name(*format.get().unwrap_or(&Format::Lines));
+        report(&summary, topic, schema, sent.is_ok(), parsed.has("json"));
+        sent
     })
+}
+
+fn options(parsed: &Parsed) -> Result<Options, ToolExit> {
+    let text = |name| parsed.value(name).map(|value| value.map(String::from));
+    // A tab is hard to type in a shell.
+    let with_tab = |text: String| if text == "\\t" { "\t".to_owned() } else { text };
+    Ok(Options {
+        format: text("format")?,
+        encoding: text("encoding")?,
+        key_field: text("key-field")?,
+        key_separator: text("key-separator")?.map(with_tab),
+        delimiter: text("delimiter")?,
+        header_line: parsed.number("header-line")?,
+        null: text("null")?,
+        time_zone: text("time-zone")?,
+        epoch_unit: text("epoch-unit")?,
+        allow_rounding: parsed.has("allow-rounding"),
+        keep_partitions: parsed.has("keep-partitions"),
+        timestamps: text("timestamps")?,
+        from_topic: parsed.values("from-topic").into_iter().map(String::from).collect(),
+        raw: parsed.has("raw"),
+        skip: parsed.number("skip")?.unwrap_or(0),
+    })
+}
+
+fn schemas(parsed: &Parsed, registry: Option<Registry>, topic: &str) -> Result<Schemas, ToolExit> {
+    let subject = parsed.value("subject")?;
+    let message = parsed.value("message")?;
+    let is_chosen = subject.is_some() || message.is_some();
+    let registry = match registry {
+        Some(registry) => registry,
+        None if is_chosen => {
+            return Err(ToolExit::error(
+                "--subject and --message need a schema. Give --schema-registry-url.",
+            ));
+        }
+        None => return Ok(Schemas::default()),
+    };
+    let value = match is_chosen {
+        true => {
+            Some(Encoder::chosen(&registry, subject.unwrap_or(&format!("{topic}-value")), None, message)?)
+        }
+        false => Encoder::of_topic(&registry, topic, false)?,
+    };
+    Ok(Schemas { key: Encoder::of_topic(&registry, topic, true)?, value, registry: Some(registry) })
 }
 
 fn header(text: &str) -> Result<Header, ToolExit> {
@@ -139,37 +208,23 @@ fn header(text: &str) -> Result<Header, ToolExit> {
 }
 
 /// Reads and encodes on another thread, so that batches are sent while the tool waits for input.
-fn records(
-    input: Input,
-    encoder: Encoder,
-    template: ProducerRecord,
-    limit: SizeLimit,
-) -> Receiver<Result<NumberedRecord, String>> {
+fn records(source: Source, import: Arc<Import>, format: Arc<OnceLock<Format>>) -> Receiver<Queued> {
     let (sender, receiver) = mpsc::channel(1024);
+    let runtime = tokio::runtime::Handle::current();
+    let capacity = Arc::new(Semaphore::new(QUEUE_BYTES_MAX));
     std::thread::spawn(move || {
-        let record = |draft: Result<Draft, String>| {
-            let draft = draft?;
-            let line = draft.line;
-            let (key, value) = encoder.encode(draft).map_err(|reason| format!("line {line}: {reason}"))?;
-            let record = ProducerRecord { key, value, ..template.clone() };
-            limit.check(&record).map_err(|reason| format!("line {line}: {reason}"))?;
-            Ok((line, record))
+        let mut send = |(line, record): Numbered| {
+            let bytes = record_files::memory_of(&record).min(QUEUE_BYTES_MAX) as u32;
+            let permit = runtime
+                .block_on(Arc::clone(&capacity).acquire_many_owned(bytes))
+                .expect("it is never closed");
+            sender
+                .blocking_send(Ok(((line, record), permit)))
+                .map_err(|error| Error::Input(error.to_string()))
         };
-        let send = |record| sender.blocking_send(record).ok();
-        let name = input.name();
-        let named = |reason: String| format!("{name}: {reason}");
-        if input.is_stream() {
-            return input
-                .stream(encoder.example())
-                .map(record)
-                .try_for_each(|record| send(record.map_err(named)));
-        }
-        let all: Result<Vec<NumberedRecord>, String> = input
-            .read_all(encoder.example())
-            .and_then(|drafts| drafts.into_iter().map(Ok).map(record).collect());
-        match all {
-            Ok(all) => all.into_iter().map(Ok).try_for_each(send),
-            Err(reason) => send(Err(named(reason))),
+        if let Err(error) = source.read(&import, &|found| _ = format.set(found), &mut send) {
+            // If sending has stopped, that has its own message.
+            _ = sender.blocking_send(Err(format!("{}: {error}", source.name())));
         }
     });
     receiver
@@ -178,60 +233,45 @@ fn records(
 /// Ends at the end of the input, at a signal, or at the first record that fails.
 async fn send_all(
     producer: &Producer,
-    mut records: Receiver<Result<NumberedRecord, String>>,
-    outcome: &Arc<Outcome>,
+    mut records: Receiver<Queued>,
+    progress: &Arc<Progress>,
 ) -> Result<(), ToolExit> {
-    let mut last_line = 0;
     let sending = async {
-        while let Some(record) = records.recv().await
-            && outcome.first_error.get().is_none()
-        {
-            let (line, record) = record.map_err(ToolExit::Error)?;
-            let shared = Arc::clone(outcome);
-            let completion = Box::new(move |sent: Result<_, Error>| shared.count(line, sent.map(drop)));
-            if let Err(error) = producer.send_with(record, completion).await {
-                outcome.count(line, Err(error));
+        while let Some(queued) = records.recv().await {
+            let (record, _permit) = queued.map_err(ToolExit::Error)?;
+            if !progress.send(producer, record).await {
+                break;
             }
-            outcome.queued.fetch_add(1, Ordering::Relaxed);
-            last_line = line;
         }
         Ok(())
     };
     let stop = tokio::select! {
         sent = sending => return sent,
         // The next line may be a long time coming.
-        () = async { outcome.first_error.wait().await; } => return Ok(()),
+        () = progress.failure() => return Ok(()),
         stop = interrupted() => stop,
     };
-    match last_line {
-        0 => eprintln!("Interrupted before the first record."),
-        line => eprintln!("Interrupted. No record after that of line {line} is sent."),
+    match progress.summary().last_line {
+        None => eprintln!("Interrupted before the first record."),
+        Some(line) => eprintln!("Interrupted. No record after that of line {line} is sent."),
     }
     Err(stop)
 }
 
-impl Outcome {
-    fn count(&self, line: usize, sent: Result<(), Error>) {
-        let counter = if sent.is_ok() { &self.written } else { &self.failed };
-        counter.fetch_add(1, Ordering::Relaxed);
-        if let Err(error) = sent
-            && self.first_error.set(()).is_ok()
-        {
-            eprintln!("The record of line {line} was not written, so no more are sent: {error}");
-        }
+fn report(summary: &Summary, topic: &str, schema: Option<String>, is_complete: bool, as_json: bool) {
+    let Summary { written, failed, unknown, .. } = *summary;
+    let mut json =
+        json!({ "topic": topic, "written": written, "failed": failed, "unknown": unknown, "schema": schema });
+    if let Some((line, error)) = &summary.failure {
+        eprintln!("The record of line {line} was not acknowledged, so no more are sent: {error}");
     }
-}
-
-fn report(outcome: &Outcome, topic: &str, schema: Option<String>, as_json: bool) {
-    let written = outcome.written.load(Ordering::Relaxed);
-    let failed = outcome.failed.load(Ordering::Relaxed);
-    // A signal has ended the wait for these.
-    let unknown = outcome.queued.load(Ordering::Relaxed).saturating_sub(written + failed);
+    if !is_complete && let Some(text) = summary.how_far() {
+        eprintln!("{text}");
+        json["skip"] = json!(summary.skip);
+        json["also_written"] = json!(summary.also_written);
+    }
     if as_json {
-        return say!(
-            "{:#}",
-            json!({ "topic": topic, "written": written, "failed": failed, "unknown": unknown, "schema": schema })
-        );
+        return say!("{json:#}");
     }
     let schema = schema.map(|schema| format!(" with {schema}")).unwrap_or_default();
     let failures = if failed > 0 { format!(" {failed} failed.") } else { String::new() };

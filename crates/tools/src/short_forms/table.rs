@@ -20,8 +20,9 @@ pub const FORMS: &[Form] = &[
           "timeout", "throttle", "disk-max-percent", "json", "if-exists"],
     ),
     form("produce", "", "produce", &["--topic", "{}"]).for_name("TOPIC").about(
-        "Writes records: one for each line, JSON value or row of CSV. If the topic has a schema, they are encoded with it.",
+        "Writes records: one for each line, JSON value, row of CSV or record of a dump. If the topic has a schema, they are encoded with it.",
         &["value", "file", "format", "delimiter", "encoding", "key", "key-field", "key-separator", "tombstone", "header",
+          "header-line", "null", "time-zone", "epoch-unit", "keep-partitions", "timestamps", "from-topic", "skip", "allow-rounding",
           "partition", "subject", "message", "raw", "json", "schema-registry-url"],
     ),
     form("consume", "", "consume", &["--topic", "{}"]).for_name("[TOPIC]...").about(

@@ -66,6 +66,12 @@ fn records_keep_their_keys_headers_and_bytes() {
     );
     run(&user, 0, r"printf 'id,name\n7,tea\n' | barnabas produce big", "add --format csv");
     run(&user, 0, "barnabas consume t --json | barnabas produce big", "are not restored");
+    run(&user, 0, "barnabas topics create copy --config message.timestamp.type=LogAppendTime", "");
+    let dump = r#"echo '{"barnabas_dump":1,"timestamp":5,"key":"k","value":null}'"#;
+    run(&user, 0, &format!("{dump} | barnabas produce copy --header h=1"), "LogAppendTime");
+    run(&user, 1, r"printf 'a:1\nb\n' | barnabas produce copy --key-separator :", "add --skip 1.");
+    run(&user, 0, r"barnabas produce copy --key-separator : --skip 1 --file <(printf 'a:1\nb:2')", "");
+    run(&user, 0, "barnabas consume copy --keys --headers", "h=1\tk\tnull\n\ta\t1\n\tb\t2\n");
     run(&user, 0, "barnabas produce big --value a --header token:YQ==", "not NAME:VALUE");
     run(&user, 1, "barnabas consume t --offset -5", "--last COUNT");
     run(&user, 1, "barnabas consume t --group=g", "joins no group");

@@ -9,10 +9,10 @@ import {
   common,
   Field,
   Form,
-  formatBytes,
   get,
   isReadOnly,
   type Listed,
+  messageOf,
   Notice,
   NumberInput,
   Segments,
@@ -26,13 +26,11 @@ import {
 } from "../kit";
 import type { Registry, SubjectRow } from "../schemas/api";
 import type { SchemaChoice, Sent } from "./api";
+import { FileFields, fileBody, type Upload } from "./FileFields";
 import { MessageList } from "./MessageList";
 import { useReader } from "./reader";
 import { SchemaFields } from "./schemas";
 import { t } from "./texts";
-
-/** As base64, such a file fits into the largest body that the server takes. */
-const FILE_BYTES_MAX = 10 << 20;
 
 interface Header {
   name: string;
@@ -49,7 +47,7 @@ const EMPTY = {
   valueSchema: { subject: "" } as SchemaChoice,
   isTombstone: false,
   separator: "",
-  file: undefined as File | undefined,
+  upload: { options: {} } as Upload,
   partition: null as number | null,
   headers: [] as Header[],
 };
@@ -57,11 +55,14 @@ type Draft = typeof EMPTY;
 
 export function ProduceTab({ topic }: { topic: string }) {
   const reader = useReader(topic, { from: "live" });
-  const [draft, setDraft] = useState<Draft>({
-    ...EMPTY,
-    keySchema: { subject: `${topic}-key` },
-    valueSchema: { subject: `${topic}-value` },
-  });
+  const empty = { ...EMPTY, keySchema: { subject: `${topic}-key` }, valueSchema: { subject: `${topic}-value` } };
+  const [typed, setDraft] = useState<Draft>(empty);
+  // A file has its own draft: a proposed key or schema must not replace those of a dump.
+  const [uploaded, setUploaded] = useState<Draft>({ ...empty, kind: "file" });
+  const isFile = typed.kind === "file";
+  const draft = isFile ? uploaded : typed;
+  const [warnings, setWarnings] = useState<string[]>([]);
+  const [lookupError, setLookupError] = useState<unknown>();
   const registry = useLoad<Registry>(api`/schema-registry`, { refreshMs: 0 });
   // Only a registry that exists can fail. Sending then says what is wrong.
   const hasRegistry = registry.data?.is_configured ?? registry.error !== undefined;
@@ -71,7 +72,7 @@ export function ProduceTab({ topic }: { topic: string }) {
     for (const part of ["key", "value"] as const) {
       hasSubject(`${topic}-${part}`).then((has) => {
         if (has) setDraft((old) => (old[part] === "" ? { ...old, [`${part}Encoding`]: "schema" } : old));
-      });
+      }, setLookupError);
     }
   }, [registry.data?.is_configured]);
   const examples = useRef({ key: "", value: "" });
@@ -83,19 +84,26 @@ export function ProduceTab({ topic }: { topic: string }) {
   };
   const bound = <Name extends keyof Draft>(name: Name) => ({
     value: draft[name],
-    onChange: (value: Draft[Name]) => setDraft((old) => ({ ...old, [name]: value })),
+    onChange: (value: Draft[Name]) => (isFile ? setUploaded : setDraft)((old) => ({ ...old, [name]: value })),
   });
   // Each line of an indented example would become a message.
   const setKind = (kind: string) =>
     setDraft((old) => ({ ...old, kind, value: old.value === examples.current.value ? oneLine(old.value) : old.value }));
   const produce = async () => {
-    toast(t.sent(await send<Sent>("POST", api`/topics/${topic}/messages`, await bodyOf(draft))));
+    setWarnings([]);
+    const sent = await send<Sent>("POST", api`/topics/${topic}/messages`, await bodyOf(draft));
+    toast(t.sent(sent));
+    setWarnings(sent.warnings ?? []);
     if (!reader.isRunning) reader.run();
   };
   const isOne = draft.kind === "one";
-  const texts = [["text", t.text] as const, ...(hasRegistry ? [["schema", t.withSchema] as const] : [])];
+  const texts = [
+    ["text", isFile && hasRegistry ? t.byKey : t.text] as const,
+    ...(hasRegistry ? [["schema", t.withSchema] as const] : []),
+  ];
   const encodings = [...texts, ["hex", "hex"] as const, ["base64", "base64"] as const];
   const lastPartition = reader.start && reader.start.partition_count - 1;
+  const schemaError = lookupError ?? registry.error;
   const form = (
     <Form submit={t.send} onSubmit={produce}>
       <div class="toolbar">
@@ -110,10 +118,13 @@ export function ProduceTab({ topic }: { topic: string }) {
           {t.addHeader}
         </Button>
       </div>
-      {draft.kind === "file" ? (
-        <Field label={t.file} hint={t.fileHint(formatBytes(FILE_BYTES_MAX))}>
-          <input type="file" required onChange={(event) => bound("file").onChange(event.currentTarget.files?.[0])} />
-        </Field>
+      {schemaError !== undefined && (
+        <Notice tone="warn" title={t.schemaUnknown}>
+          {messageOf(schemaError)}
+        </Notice>
+      )}
+      {isFile ? (
+        <FileFields {...bound("upload")} />
       ) : (
         <Field label={isOne ? t.value : t.lines}>
           <TextArea
@@ -150,10 +161,10 @@ export function ProduceTab({ topic }: { topic: string }) {
         )}
       </div>
       {draft.keyEncoding === "schema" && (
-        <SchemaFields part="key" {...bound("keySchema")} onExample={showExample("key")} />
+        <SchemaFields part="key" {...bound("keySchema")} onExample={isFile ? undefined : showExample("key")} />
       )}
       {draft.valueEncoding === "schema" && (
-        <SchemaFields part="value" {...bound("valueSchema")} onExample={showExample("value")} />
+        <SchemaFields part="value" {...bound("valueSchema")} onExample={isFile ? undefined : showExample("value")} />
       )}
       <HeaderRows {...bound("headers")} />
     </Form>
@@ -161,14 +172,19 @@ export function ProduceTab({ topic }: { topic: string }) {
   return (
     <div class="stack">
       {isReadOnly() ? <Notice>{t.readOnly}</Notice> : <Card>{form}</Card>}
+      {warnings.map((warning) => (
+        <Notice tone="warn" key={warning}>
+          {warning}
+        </Notice>
+      ))}
       <MessageList reader={reader} />
     </div>
   );
 }
 
 async function hasSubject(subject: string): Promise<boolean> {
-  const found = await get<Listed<SubjectRow>>(withQuery(api`/subjects`, { search: subject })).catch(() => undefined);
-  return found?.items.some((row) => row.subject === subject) ?? false;
+  const found = await get<Listed<SubjectRow>>(withQuery(api`/subjects`, { search: subject }));
+  return found.items.some((row) => row.subject === subject);
 }
 
 function oneLine(indented: string): string {
@@ -221,17 +237,9 @@ async function bodyOf(draft: Draft) {
     if (draft.isTombstone && !draft.key) throw new Error(t.tombstoneNeedsKey);
     return { ...shared, value: draft.isTombstone ? null : draft.value, value_encoding: encoding(draft.valueEncoding) };
   }
-  const keys = draft.separator ? { key: null, key_separator: draft.separator.replaceAll("\\t", "\t") } : {};
-  const lines = { ...shared, ...keys, each_line: true };
-  if (draft.kind === "lines" || !draft.file) return { ...lines, value: draft.value };
-  if (draft.file.size > FILE_BYTES_MAX) throw new Error(t.fileTooLarge(formatBytes(FILE_BYTES_MAX)));
-  return { ...lines, value: await base64Of(draft.file), value_encoding: "base64" };
-}
-
-/** The server gets the file's bytes, and finds out its encoding. */
-async function base64Of(file: File): Promise<string> {
-  const bytes = new Uint8Array(await file.arrayBuffer());
-  let letters = "";
-  for (let at = 0; at < bytes.length; at += 8192) letters += String.fromCharCode(...bytes.subarray(at, at + 8192));
-  return btoa(letters);
+  const separator = draft.separator.replaceAll("\\t", "\t") || undefined;
+  const key = separator ? null : shared.key;
+  const { file, options } = draft.upload;
+  if (file) return { ...shared, key, ...(await fileBody(file, options, separator)) };
+  return { ...shared, key, key_separator: separator, each_line: true, value: draft.value };
 }

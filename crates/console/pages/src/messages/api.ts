@@ -77,6 +77,7 @@ export type ReadEvent =
   | { type: "error"; error_code: number; message: string };
 
 export interface Sent {
+  warnings?: string[];
   count: number;
   partition: number;
   offset: number;

@@ -53,7 +53,7 @@ interface ChoiceProps {
   value: SchemaChoice;
   onChange: (choice: SchemaChoice) => void;
   /** Gets an example when the schema is known, and again when the user asks for it. */
-  onExample: (text: string, isAskedFor: boolean) => void;
+  onExample?: (text: string, isAskedFor: boolean) => void;
 }
 
 export function SchemaFields({ part, value: choice, onChange, onExample }: ChoiceProps) {
@@ -69,7 +69,7 @@ export function SchemaFields({ part, value: choice, onChange, onExample }: Choic
   const loaded = useLoad<{ text: string | null }>(exampleUrl, { refreshMs: 0 });
   const example = loaded.isLoading ? undefined : loaded.data?.text;
   useEffect(() => {
-    if (example) onExample(example, false);
+    if (example) onExample?.(example, false);
   }, [example]);
   const options = versions.toReversed().map((one) => [String(one), String(one)] as const);
   const isUnknown = offered.data && !offered.isLoading && !isListed && offered.data.total <= offered.data.items.length;
@@ -101,7 +101,7 @@ export function SchemaFields({ part, value: choice, onChange, onExample }: Choic
           />
         </Field>
       )}
-      {example && (
+      {example && onExample && (
         <div class="example-button">
           <Button onClick={() => onExample(example, true)}>{t.useExample[part]}</Button>
         </div>

@@ -64,10 +64,18 @@ export default async function ({ cluster, visit }) {
   await user.row("order-299").waitFor();
   await user.press("A file");
   const buffer = Buffer.from("\ufefffirst line\r\nsecond line\r\n");
-  await user.main.getByLabel("Text file").setInputFiles({ name: "lines.txt", mimeType: "text/plain", buffer });
+  const file = user.main.getByLabel("File", { exact: true });
+  await file.setInputFiles({ name: "lines.txt", mimeType: "text/plain", buffer });
   await user.press("Send");
   await user.row("301", "first line").waitFor();
   await user.row("302", "second line").waitFor();
+  await file.setInputFiles({ name: "a.csv", mimeType: "text/csv", buffer: Buffer.from(",id,item\n0,k7,milk\n") });
+  await user.main.getByLabel("Field or column with the key").fill("ID");
+  await user.press("Send");
+  await user.row("303", "k7", '{"id":"k7","item":"milk"}').waitFor();
+  await user.see("index of pandas");
+  await user.main.getByText("More options").click();
+  await user.look("upload");
   await user.tab("Charts");
   await user.main.getByRole("img", { name: "Size" }).waitFor();
 }

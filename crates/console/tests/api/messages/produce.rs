@@ -62,7 +62,7 @@ fn files_are_read_as_people_save_them_and_a_bad_one_sends_nothing() {
         (file(b"a\n\xe9t\xe9"), 400, "line 2"),
         (file("\n \r\n"), 400, "empty"),
         (file("a\n".repeat(100_001)), 413, "100000 lines"),
-        (json!({ "key": "k".repeat(1 << 20), "value": "a\n".repeat(40), "each_line": true }), 413, "MiB"),
+        (json!({ "key": "k".repeat(1_000_000), "value": "a\n".repeat(40), "each_line": true }), 413, "MiB"),
         (json!({ "value": "k:a\n\nb", "each_line": true, "key_separator": ":" }), 400, "line 3"),
         (json!({ "value": "a", "key_separator": ":" }), 400, "each_line"),
         (json!({ "key": "k" }), 400, "value"),
@@ -76,9 +76,21 @@ fn files_are_read_as_people_save_them_and_a_bad_one_sends_nothing() {
     assert_eq!(site.values("t", "").len(), 7);
     refused(&site.send("POST", "/topics/none/messages", json!({ "value": "a" })), 404, "does not exist");
     let partly = json!({ "value": format!("a\n{}", "b".repeat(2 << 20)), "each_line": true });
-    refused(
-        &site.send("POST", "/topics/t/messages", partly),
-        413,
-        "1 of 2 messages were acknowledged. Message 2",
-    );
+    refused(&site.send("POST", "/topics/t/messages", partly), 413, "Nothing was sent: line 2");
+
+    let upload = |name: &str, text: &str, options: Value| {
+        site.send(
+            "POST",
+            "/topics/t/messages",
+            json!({ "value": text, "file": { "name": name, "options": options } }),
+        )
+    };
+    let sent = upload("a.csv", ",Id,item\n0,7,tea\n", json!({ "key_field": "id" })).json;
+    assert!(sent["warnings"][0].as_str().unwrap().contains("pandas"), "{sent}");
+    assert_eq!(site.values("t", "key=7&match=equals"), [r#"{"Id":"7","item":"tea"}"#]);
+    let dump = r#"{"barnabas_dump":1,"partition":1,"timestamp":5,"key":"8","value":"milk"}"#;
+    refused(&upload("a.jsonl", dump, json!({})), 400, "retention.ms");
+    refused(&upload("a.jsonl", dump, json!({ "keep_partitions": true })), 400, "no partition 1");
+    assert_eq!(upload("a.jsonl", dump, json!({ "timestamps": "now" })).json["offset"], 8);
+    assert_eq!(site.values("t", "key=8&match=equals"), ["milk"]);
 }

@@ -50,7 +50,7 @@ fn messages_are_encoded_decoded_and_searched_and_stay_visible_without_the_regist
     assert_eq!(send(r#"{"cents":3000}"#, json!({"subject": "p", "message": "B"})).status, 200);
     assert_eq!(send(r#"{"cents":4000}"#, json!({"subject": "j", "version": 1})).status, 200);
     assert!(
-        send("{\"cents\":1}\n{\"cents\":\"x\"}", json!({})).text.contains("message 2 does not fit t-value")
+        send("{\"cents\":1}\n{\"cents\":\"x\"}", json!({})).text.contains("line 2: does not fit t-value")
     );
     assert_eq!(send("{}", json!({"subject": "missing"})).json["error_code"], 40401);
     let (mut in_header, mut id) = (record("t", 0, [2, 10]), Vec::new());

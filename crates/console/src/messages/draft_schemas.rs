@@ -1,0 +1,86 @@
+//! Finds the schemas with which a draft is encoded: those that it names, and for a file those of the topic.
+
+use barnabas_schema_client::{Error, Registry, Strategy};
+use gateway::{Access, ApiError};
+use record_files::{Encoder, Schemas, Warnings};
+use record_view::NO_REGISTRY;
+use serde::Deserialize;
+use utoipa::ToSchema;
+
+use super::draft::Draft;
+
+/// The schema by which the JSON of a key or a value is encoded.
+#[derive(Clone, Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct DraftSchema {
+    /// `TOPIC-key` or `TOPIC-value` unless given.
+    subject: Option<String>,
+    /// The latest unless given.
+    version: Option<i32>,
+    /// The full name of a Protobuf message. The first one unless given.
+    message: Option<String>,
+    /// Decimals, dates and the other logical types are written as people write them, and not in the format's JSON encoding.
+    #[serde(default)]
+    readable: bool,
+}
+
+impl DraftSchema {
+    fn find(self, registry: &Registry, topic: &str, is_key: bool) -> Result<Encoder, Error> {
+        let subject = self.subject.filter(|subject| !subject.is_empty());
+        let subject = subject.map_or_else(|| Strategy::Topic.subject(topic, is_key, None), Ok)?;
+        let message = self.message.as_deref().filter(|name| !name.is_empty());
+        let mut encoder = Encoder::chosen(registry, &subject, self.version, message)?;
+        encoder.is_readable = self.readable;
+        Ok(encoder)
+    }
+}
+
+pub async fn find(
+    access: &Access,
+    topic: String,
+    draft: &Draft,
+    warnings: Warnings,
+) -> Result<Schemas, ApiError> {
+    let key = draft.key_schema.clone();
+    let value = draft.value_schema.clone();
+    let is_named = key.is_some() || value.is_some();
+    let is_file = draft.file.is_some();
+    let is_raw = draft.file.as_ref().is_some_and(|file| file.options.raw);
+    let registry = match access.registry() {
+        _ if is_named && is_raw => return Err(ApiError::bad_request("`raw` cannot be used with a schema.")),
+        None if is_named => return Err(ApiError::bad_request(format!("Nothing was sent: {NO_REGISTRY}."))),
+        Some(registry) if is_named || is_file && !is_raw => registry,
+        _ => return Ok(Schemas::default()),
+    };
+    let encoders = registry.run(move |registry| {
+        let find = |named: Option<DraftSchema>, is_key| match named {
+            Some(named) => DraftSchema { readable: named.readable || is_file, ..named }
+                .find(registry, &topic, is_key)
+                .map(Some),
+            None if is_file => of_topic(registry, &topic, is_key, &warnings),
+            None => Ok(None),
+        };
+        Ok((find(key, true)?, find(value, false)?))
+    });
+    let (key, value) = encoders.await?;
+    Ok(Schemas { registry: Some(registry.clone()), key, value })
+}
+
+/// A topic without a schema stays writable without permissions on the registry.
+fn of_topic(
+    registry: &Registry,
+    topic: &str,
+    is_key: bool,
+    warnings: &Warnings,
+) -> Result<Option<Encoder>, Error> {
+    match Encoder::of_topic(registry, topic, is_key) {
+        Err(error @ Error::Refused { status: 401 | 403, .. }) => {
+            warnings.add(
+                "denied",
+                format_args!("It is unknown whether the topic has a schema, so none is used: {error}"),
+            );
+            Ok(None)
+        }
+        outcome => outcome,
+    }
+}

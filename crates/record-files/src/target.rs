@@ -1,0 +1,151 @@
+//! What a topic accepts and keeps. The broker would refuse a record too, but only after the records before it.
+
+use std::collections::BTreeMap;
+use std::sync::OnceLock;
+
+use client::{Admin, ConfigResource, ProducerConfig, ProducerRecord, Properties};
+use records::RecordHeader;
+
+use crate::options::Timestamps;
+use crate::warnings::warn_once;
+use crate::{Error, Warnings};
+
+/// The default of `socket.request.max.bytes`. A broker closes the connection after a larger request, and gives no reason.
+const REQUEST_BYTES_MAX: usize = 100 << 20;
+/// Room for what a request has besides its one record.
+const OVERHEAD_BYTES: usize = 4096;
+const RECORD_BYTES_MAX: usize = REQUEST_BYTES_MAX - 2 * OVERHEAD_BYTES;
+const DAY_MS: i64 = 86_400_000;
+
+/// The topic of an import.
+pub struct Target {
+    pub(crate) partitions: i32,
+    /// Empty if the user may not read them. The broker then decides.
+    configs: BTreeMap<String, String>,
+    pub(crate) record_bytes_max: usize,
+    /// The setting that gives `record_bytes_max`.
+    limit_name: &'static str,
+    /// One time for all passes, so that the second does not refuse a record that the first has accepted.
+    now_ms: OnceLock<i64>,
+}
+
+impl Target {
+    pub async fn describe(admin: &Admin, topic: &str, partitions: usize) -> Target {
+        let configs =
+            admin.describe_configs(&ConfigResource::Topic(topic.to_owned())).await.unwrap_or_default();
+        let values = configs.into_iter().filter_map(|(name, entry)| Some((name, entry.value?)));
+        Target::new(partitions, values.collect())
+    }
+
+    pub fn new(partitions: usize, configs: BTreeMap<String, String>) -> Target {
+        let (record_bytes_max, limit_name) =
+            match configs.get("max.message.bytes").and_then(|text| text.parse().ok()) {
+                Some(bytes) if bytes < RECORD_BYTES_MAX => (bytes, "the topic's max.message.bytes"),
+                _ => (RECORD_BYTES_MAX, "max.request.size"),
+            };
+        Target {
+            partitions: partitions.max(1) as i32,
+            configs,
+            record_bytes_max,
+            limit_name,
+            now_ms: OnceLock::new(),
+        }
+    }
+
+    /// Raises a producer's defaults to the topic's limit, unless the user's properties set another limit.
+    pub fn configure(&mut self, properties: &Properties, config: &mut ProducerConfig) {
+        if properties.contains_key("max.request.size") {
+            self.record_bytes_max = config.max_request_bytes;
+            self.limit_name = "max.request.size";
+            return;
+        }
+        // The topic's limit applies after compression.
+        if config.compression.codec() != records::Codec::None {
+            self.record_bytes_max = RECORD_BYTES_MAX;
+            self.limit_name = "max.request.size";
+        }
+        config.max_request_bytes = config.max_request_bytes.max(self.record_bytes_max + OVERHEAD_BYTES);
+        if !properties.contains_key("buffer.memory") {
+            config.buffer_bytes_max = config.buffer_bytes_max.max(config.max_request_bytes);
+        }
+    }
+
+    pub(crate) fn check_size(&self, record: &ProducerRecord) -> Result<(), Error> {
+        let size = batch_size(record);
+        if size > self.record_bytes_max {
+            let limit = format!("{} is {}", self.limit_name, self.record_bytes_max);
+            return Err(Error::TooLarge(format!("the record needs at least {size} bytes, and {limit}")));
+        }
+        Ok(())
+    }
+
+    pub(crate) fn has_cleanup_policy(&self, policy: &str) -> bool {
+        self.configs.get("cleanup.policy").is_some_and(|policies| policies.contains(policy))
+    }
+
+    /// Checks the timestamp of a dump's record, which is not negative.
+    pub(crate) fn check_timestamp(
+        &self,
+        timestamp: i64,
+        choice: Timestamps,
+        warnings: &Warnings,
+    ) -> Result<(), Error> {
+        if self.configs.get("message.timestamp.type").is_some_and(|name| name == "LogAppendTime") {
+            return match choice {
+                Timestamps::Keep => Err(Error::input(
+                    "--timestamps keep needs a topic with message.timestamp.type=CreateTime, and this one has LogAppendTime",
+                )),
+                // `Progress` warns, also if the configs cannot be read.
+                _ => Ok(()),
+            };
+        }
+        let age_ms = self.now_ms.get_or_init(|| jiff::Timestamp::now().as_millisecond()) - timestamp;
+        let limit_below = |name: &str, ms: i64| {
+            self.configs.get(name)?.parse().ok().filter(|limit: &i64| (0..ms).contains(limit))
+        };
+        for (name, ms) in
+            [("message.timestamp.before.max.ms", age_ms), ("message.timestamp.after.max.ms", -age_ms)]
+        {
+            if let Some(limit) = limit_below(name, ms) {
+                return Err(Error::Input(format!(
+                    "the timestamp is {ms} ms away from now, and the topic has {name}={limit}. Raise that, or add --timestamps now"
+                )));
+            }
+        }
+        if choice == Timestamps::Keep {
+            return Ok(());
+        }
+        if let Some(limit) = limit_below("retention.ms", age_ms)
+            && self.has_cleanup_policy("delete")
+        {
+            return Err(Error::Input(format!(
+                "the record is older than the topic's retention.ms={limit}, so it could be deleted at once. Raise \
+                 retention.ms, or add --timestamps now. --timestamps keep writes it anyway"
+            )));
+        }
+        if self.configs.is_empty() && age_ms > DAY_MS {
+            warn_once!(
+                warnings,
+                "The dump has records that are {} old, and the topic's retention.ms cannot be read, which needs the \
+                 permission DescribeConfigs. If it is shorter, they can be deleted at once. --timestamps now or \
+                 --timestamps keep turns this warning off.",
+                text::plural((age_ms / DAY_MS) as usize, "day")
+            );
+        }
+        Ok(())
+    }
+}
+
+/// The size of a batch with only this record.
+fn batch_size(record: &ProducerRecord) -> usize {
+    let headers = record
+        .headers
+        .iter()
+        .map(|header| RecordHeader { key: header.key.as_bytes(), value: header.value.as_deref() });
+    let bound =
+        records::record_size(record.key.as_deref(), record.value.as_deref(), &headers.collect::<Vec<_>>());
+    // The bound has 20 bytes for the length and the two deltas. In a batch's first record, each delta takes one.
+    let body = bound - 18;
+    let length_bytes = (2 * body).ilog2() as usize / 7 + 1;
+    records::HEADER_SIZE + length_bytes + body
+}
