@@ -167,16 +167,16 @@ export function ProduceTab({ topic }: { topic: string }) {
         <SchemaFields part="value" {...bound("valueSchema")} onExample={isFile ? undefined : showExample("value")} />
       )}
       <HeaderRows {...bound("headers")} />
-    </Form>
-  );
-  return (
-    <div class="stack">
-      {isReadOnly() ? <Notice>{t.readOnly}</Notice> : <Card>{form}</Card>}
       {warnings.map((warning) => (
         <Notice tone="warn" key={warning}>
           {warning}
         </Notice>
       ))}
+    </Form>
+  );
+  return (
+    <div class="stack">
+      {isReadOnly() ? <Notice>{t.readOnly}</Notice> : <Card>{form}</Card>}
       <MessageList reader={reader} />
     </div>
   );
