@@ -2,19 +2,25 @@
 //! The dry run ([`Snapshot::preview`]), the progress ([`Snapshot::status`]) and the check before a stop
 //! ([`Snapshot::stop_safety`]) are pure functions of the snapshot. [`start`], [`cancel`] and [`set_pinned`] write the
 //! balancer's state, and the controller does the work. For a cluster without a balancer, a [`Mover`] does it.
+//! The public modules hold the rules of the other jobs that both do.
 
 mod cancellation;
 mod error;
 #[cfg(test)]
 mod fixture;
+pub mod hanging;
 mod input;
 mod job;
 mod mover;
 mod preview;
+pub mod quotas;
 mod read;
 mod safety;
 mod snapshot;
 mod status;
+pub mod throttles;
+pub mod topic_owners;
+pub mod users;
 mod warnings;
 mod write;
 

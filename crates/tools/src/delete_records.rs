@@ -1,6 +1,6 @@
 //! kafka-delete-records: deletes the records before the given offsets.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitCode;
 
 use client::Error;
@@ -42,6 +42,9 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let wanted = read(&text).map_err(ToolExit::error)?;
     block_on(async {
         let admin = crate::admin::connect(parsed, "deleteRecords").await?;
+        for topic in BTreeSet::from_iter(wanted.keys().map(|(topic, _)| topic)) {
+            crate::own_command::warn(cluster_jobs::topic_owners::warning(topic));
+        }
         say!("Executing records delete operation");
         let outcomes = delete(&admin, wanted).await?;
         say!("Records delete operation completed:");

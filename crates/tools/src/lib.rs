@@ -48,6 +48,7 @@ mod metadata_shell;
 mod mirrors;
 mod options;
 mod output;
+mod own_command;
 mod produce;
 mod producer_perf_test;
 mod profile_flag;
@@ -194,6 +195,7 @@ const OWN_TOOLS: &[(&str, Main, ToolArguments)] = &[
 /// Runs the tool or short form of this name (`topics` or `kafka-topics`). None if there is no such tool.
 pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
     let name = called.strip_prefix("kafka-").unwrap_or(called);
+    own_command::set(called == name);
     // Below, such bytes become replacement characters, which must not end up in a record.
     if name == "produce" && arguments.iter().any(|argument| argument.to_str().is_none()) {
         eprintln!(

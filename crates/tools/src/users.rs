@@ -1,21 +1,17 @@
 //! `barnabas users`: lists, adds and removes the users who log in with SCRAM. A password never appears on the command
 //! line, where other users of the machine could read it.
 
-use std::collections::BTreeMap;
 use std::process::ExitCode;
 
-use client::Error;
-use protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
+use cluster_jobs::users::{self, ITERATIONS, MECHANISMS, UsedByNodes, Users, mechanism_name};
 use protocol::messages::describe_user_scram_credentials_response::CredentialInfo;
-use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
 use serde_json::{Value, json};
 
 use crate::admin::Admin;
-use crate::configs::credentials::{Credential, ITERATIONS, MECHANISMS, mechanism_name};
 use crate::connecting::block_on;
 use crate::options::{CommandLine, Parsed, flag, integer, text};
 use crate::output::say;
-use crate::{ToolExit, prompts, spelling};
+use crate::{ToolExit, own_command, prompts, spelling};
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "users",
@@ -26,8 +22,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         flag("remove", "Removes a user."),
         text("user", "name", "The user."),
         text("mechanism", "name", "SCRAM-SHA-256 or SCRAM-SHA-512 (default: both)."),
-        integer("iterations", "count", "Iterations of the password's hash, from 4096 to 16384.")
-            .default_value("4096"),
+        integer("iterations", "count", "Of the hash, from 4096 to 16384 (default: as before, or 4096)."),
         flag("json", "Prints JSON."),
         text("bootstrap-server", "host:port,…", "The brokers to connect to."),
         text("bootstrap-controller", "host:port,…", "The controllers to connect to, instead of brokers."),
@@ -35,8 +30,6 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
     ],
     examples: &[],
 };
-
-type Users = BTreeMap<String, Vec<CredentialInfo>>;
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
@@ -46,12 +39,14 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     parsed.check_invalid("list", &["add", "remove"])?;
     parsed.check_invalid("add", &["remove"])?;
     let mechanisms = mechanisms(parsed)?;
-    let iterations = parsed.number("iterations")?.filter(|count| ITERATIONS.contains(count));
-    let iterations = iterations.ok_or_else(|| ToolExit::error("--iterations must be from 4096 to 16384."))?;
+    let iterations = parsed.number::<i32>("iterations")?;
+    if iterations.is_some_and(|count| !ITERATIONS.contains(&count)) {
+        return Err(ToolExit::error("--iterations must be from 4096 to 16384."));
+    }
     block_on(async {
         let admin = crate::admin::connect(parsed, "describeUserScramCredentials").await?;
         if parsed.has("list") {
-            print_users(&users(&admin).await?, parsed.has("json"));
+            print_users(&users::describe(&admin, None).await?, parsed.has("json"));
             return Ok(());
         }
         let user = parsed.required("user")?;
@@ -74,11 +69,19 @@ fn mechanisms(parsed: &Parsed) -> Result<Vec<i8>, ToolExit> {
     })
 }
 
-/// An empty list asks for all users. So does a null, but Kafka does not answer that one if it refuses the request.
-pub async fn users(admin: &Admin) -> Result<Users, Error> {
-    let response = admin.call(&DescribeUserScramCredentialsRequest { users: Some(Vec::new()) }).await?;
-    Error::check(response.error_code, response.error_message.as_ref())?;
-    Ok(response.results.into_iter().map(|one| (one.user.to_string(), one.credential_infos)).collect())
+pub async fn warn_if_of_nodes(admin: &Admin, user: &str) {
+    if !own_command::is_running() {
+        return;
+    }
+    let verb = match users::used_by_nodes(admin, user).await {
+        UsedByNodes::Yes => "authenticate",
+        UsedByNodes::Possibly => "may authenticate",
+        UsedByNodes::NoEvidence => return,
+    };
+    eprintln!(
+        "WARN The nodes {verb} to each other as {user}. They cannot reconnect unless their user has the password in \
+         their sasl.jaas.config. To restore it: barnabas users add {user}"
+    );
 }
 
 fn print_users(users: &Users, as_json: bool) {
@@ -93,24 +96,26 @@ fn print_users(users: &Users, as_json: bool) {
     }
 }
 
-async fn add(admin: &Admin, user: &str, mechanisms: &[i8], iterations: i32) -> Result<(), ToolExit> {
+async fn add(admin: &Admin, user: &str, mechanisms: &[i8], iterations: Option<i32>) -> Result<(), ToolExit> {
     // Ask the cluster first, so that a missing permission shows before the password is typed.
-    let before = users(admin).await?.remove(user);
+    let before = users::credentials(admin, user).await?;
+    if !before.is_empty() {
+        warn_if_of_nodes(admin, user).await;
+    }
     let password = prompts::new_password(user)?;
     for &mechanism in mechanisms {
-        let upsertions = vec![Credential { mechanism, iterations, password: &password }.upsertion(user)?];
-        alter(admin, AlterUserScramCredentialsRequest { upsertions, ..Default::default() }).await?;
+        users::set_password(admin, user, mechanism, &password, iterations).await?;
     }
-    let done = if before.is_some() { "Changed the password of" } else { "Added" };
+    let done = if before.is_empty() { "Added" } else { "Changed the password of" };
     say!("{done} user {user} for {}.", names(mechanisms.iter().copied()));
-    for kept in before.iter().flatten().filter(|info| !mechanisms.contains(&info.mechanism)) {
+    for kept in before.iter().filter(|info| !mechanisms.contains(&info.mechanism)) {
         say!("The password for {} is unchanged.", mechanism_name(kept.mechanism));
     }
     Ok(())
 }
 
 async fn remove(admin: &Admin, user: &str, mechanisms: &[i8]) -> Result<(), ToolExit> {
-    let infos = users(admin).await?.remove(user).unwrap_or_default();
+    let infos = users::credentials(admin, user).await?;
     let found: Vec<i8> =
         infos.iter().map(|info| info.mechanism).filter(|one| mechanisms.contains(one)).collect();
     if found.is_empty() {
@@ -119,21 +124,15 @@ async fn remove(admin: &Admin, user: &str, mechanisms: &[i8]) -> Result<(), Tool
             "There is no user {user} for {wanted}. To see the users, use: barnabas users list"
         )));
     }
+    warn_if_of_nodes(admin, user).await;
     for &mechanism in &found {
-        let deletions = vec![ScramCredentialDeletion { name: user.into(), mechanism }];
-        alter(admin, AlterUserScramCredentialsRequest { deletions, ..Default::default() }).await?;
+        users::delete(admin, user, mechanism).await?;
     }
     say!(
         "Removed user {user} for {}. The user's ACLs and open connections remain.",
         names(found.into_iter())
     );
     Ok(())
-}
-
-/// A request can change only one credential of a user.
-pub async fn alter(admin: &Admin, request: AlterUserScramCredentialsRequest) -> Result<(), Error> {
-    let response = admin.call(&request).await?;
-    response.results.iter().try_for_each(|one| Error::check(one.error_code, one.error_message.as_ref()))
 }
 
 fn names(mechanisms: impl Iterator<Item = i8>) -> String {

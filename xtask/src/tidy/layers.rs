@@ -133,7 +133,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
     ("client", &["types", "text", "settings", "records", "protocol", "tls", "sasl", "backoff"]),
     ("barnabas-client", &["client"]),
     ("health", &["client"]),
-    ("cluster-jobs", &["balancer", "client", "health"]),
+    ("cluster-jobs", &["balancer", "client", "health", "metadata", "platform", "sasl"]),
     ("schemas", &["patterns"]),
     ("schema-client", &["tls", "sasl", "schemas", "http-client"]),
     ("record-files", &["client", "records", "schema-client", "text"]),

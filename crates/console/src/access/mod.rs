@@ -11,6 +11,7 @@ use gateway::{Routes, routes};
 pub fn routes() -> Routes {
     Routes::new()
         .routes(routes!(users::list_users, users::create_user, users::change_password, users::delete_user))
+        .routes(routes!(users::used_by_nodes))
         .routes(routes!(acls::list_acls))
         .routes(routes!(quotas::list_quotas, quotas::change_quotas))
         .routes(routes!(tokens::list_tokens, tokens::create_token, tokens::expire_token))

@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
-use client::{Admin, Error, Str};
+use client::Admin;
+use cluster_jobs::quotas;
 use gateway::{Access, ApiError, Body, Params};
-use protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -43,9 +42,7 @@ impl Row for Quotas {
 }
 
 pub async fn quotas(admin: &Admin) -> Result<Vec<Quotas>, ApiError> {
-    let response = admin.call(&DescribeClientQuotasRequest { components: Vec::new(), strict: false }).await?;
-    Error::check(response.error_code, response.error_message.as_ref())?;
-    let rows = response.entries.unwrap_or_default().into_iter().map(|entry| {
+    let rows = quotas::all(admin).await?.into_iter().map(|entry| {
         let parts = entry.entity.iter();
         Quotas {
             entity: parts
@@ -73,18 +70,8 @@ pub async fn list_quotas(
 #[utoipa::path(patch, path = "/api/clusters/{cluster_id}/quotas",
     params(("cluster_id" = String, Path)), request_body = Quotas, responses((status = 204)))]
 pub async fn change_quotas(access: Access, Body(change): Body<Quotas>) -> Result<StatusCode, ApiError> {
-    let part = |(kind, name): (&String, &Option<String>)| EntityData {
-        entity_type: Str::from(kind),
-        entity_name: name.as_ref().map(Str::from),
-    };
-    let operation = |(key, value): (&String, &Option<f64>)| OpData {
-        key: Str::from(key),
-        value: value.unwrap_or_default(),
-        remove: value.is_none(),
-    };
-    let entity = change.entity.iter().map(part).collect();
-    let entries = vec![EntryData { entity, ops: change.values.iter().map(operation).collect() }];
-    let response = access.admin().call(&AlterClientQuotasRequest { entries, validate_only: false }).await?;
-    response.entries.iter().try_for_each(|one| Error::check(one.error_code, one.error_message.as_ref()))?;
+    let entity = change.entity.iter().map(|(kind, name)| (kind.as_str(), name.as_deref())).collect();
+    let limits = change.values.iter().map(|(key, limit)| (key.as_str(), *limit)).collect();
+    quotas::alter(&access.admin(), entity, limits, false).await?;
     Ok(StatusCode::NO_CONTENT)
 }

@@ -1,18 +1,14 @@
-//! Hanging transactions (KIP-664): a partition holds them open, but no coordinator is going to end them.
-//! Coordinators list only the transactional ids that the caller may describe, so the transactions of others look hanging.
+//! Lists and aborts hanging transactions (KIP-664).
 
 use axum::http::StatusCode;
-use client::messages::describe_producers_request::TopicRequest;
-use client::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use client::messages::{DescribeProducersRequest, ListTransactionsRequest, WriteTxnMarkersRequest};
-use client::{AclOperation, Cluster, Error, ErrorCode, Str};
+use client::{AclOperation, Admin, Cluster, Error, ErrorCode, TopicPartition};
+use cluster_jobs::hanging;
 use gateway::{Access, ApiError, Body, Params};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::changes::no_partition;
-use super::read::brokers::Brokers;
-use super::read::{BATCH_PARTITIONS, allows, ask, grouped, now_ms, settled, topics, transactions};
+use super::read::{allows, grouped, now_ms, settled, topics};
 use super::snapshot::TRANSACTION_SECONDS_MAX;
 use super::topic_changes::chosen;
 use crate::list::{Answer, List, ListQuery};
@@ -35,8 +31,6 @@ pub struct HangingRow {
     start_offset: i64,
     last_write_at: i64,
     open_seconds: i64,
-    #[serde(skip)]
-    coordinator_epoch: i32,
 }
 crate::columns!(HangingRow: topic, partition, producer_id, producer_epoch, start_offset, last_write_at, open_seconds);
 
@@ -70,11 +64,27 @@ async fn search(
     let mut topics = chosen(cluster, names).await?;
     topics.retain(|topic| names.is_some() || allows(topic.operations, AclOperation::Read));
     let by_leader = grouped(topics.iter().flat_map(|topic| {
-        topic.partitions().filter_map(|one| Some((one.leader?, (topic.name.clone(), one.index))))
+        topic.partitions().filter_map(|one| {
+            Some((one.leader?, TopicPartition { topic: topic.name.as_str().into(), partition: one.index }))
+        })
     }));
+    let admin = Admin::new(cluster.clone());
+    let seconds_since = |time_ms: i64| now_ms().saturating_sub(time_ms).max(0) / 1000;
     let mut rows = Vec::new();
     for (leader, partitions) in by_leader {
-        rows.extend(hanging(cluster, leader, &partitions, seconds_min).await?);
+        let mut open = hanging::open_in(&admin, leader, &partitions).await?;
+        open.retain(|(_, producer)| seconds_since(producer.last_timestamp) >= seconds_min);
+        for (partition, producer) in hanging::among(&admin, leader, open).await? {
+            rows.push(HangingRow {
+                topic: partition.topic.to_string(),
+                partition: partition.partition,
+                producer_id: producer.producer_id,
+                producer_epoch: producer.producer_epoch,
+                start_offset: producer.current_txn_start_offset,
+                last_write_at: producer.last_timestamp,
+                open_seconds: seconds_since(producer.last_timestamp),
+            });
+        }
     }
     rows.sort_by(|a, b| (&a.topic, a.partition).cmp(&(&b.topic, b.partition)));
     Ok(rows)
@@ -93,91 +103,16 @@ pub async fn abort_hanging(
     let topic = topics::one(&access.cluster, &name).await?;
     let leader = topic.partition(partition).ok_or_else(|| no_partition(&name, partition))?.leader;
     let leader = leader.ok_or(Error::Broker(ErrorCode::LeaderNotAvailable, None))?;
-    let rows = hanging(&access.cluster, leader, &[(topic.name.clone(), partition)], 0).await?;
-    let Some(row) = rows.iter().find(|row| row.start_offset == start_offset) else {
+    let admin = access.admin();
+    let partitions = [TopicPartition { topic: name.as_str().into(), partition }];
+    let mut open = hanging::open_in(&admin, leader, &partitions).await?;
+    open.retain(|(_, producer)| producer.current_txn_start_offset == start_offset);
+    let Some(transaction) = hanging::among(&admin, leader, open).await?.pop() else {
         let message = format!(
             "No transaction hangs at offset {start_offset} of {name}-{partition}. Abort an open one by its transactional id."
         );
         return Err(ApiError::new(409, message));
     };
-    let marker = WritableTxnMarker {
-        producer_id: row.producer_id,
-        producer_epoch: row.producer_epoch as i16,
-        // The epoch is -1 if the producer has no marker in this partition yet.
-        coordinator_epoch: row.coordinator_epoch.max(0),
-        transaction_result: false,
-        topics: vec![WritableTxnMarkerTopic { name: topic.name.clone(), partition_indexes: vec![partition] }],
-        ..Default::default()
-    };
-    let response = ask(&access.cluster, leader, &WriteTxnMarkersRequest { markers: vec![marker] }).await?;
-    let mut results =
-        response.markers.iter().flat_map(|marker| &marker.topics).flat_map(|topic| &topic.partitions);
-    results.try_for_each(|one| Error::check(one.error_code, None))?;
+    hanging::abort(&admin, leader, &transaction).await?;
     Ok(StatusCode::NO_CONTENT)
-}
-
-async fn hanging(
-    cluster: &Cluster,
-    leader: i32,
-    partitions: &[(Str, i32)],
-    seconds_min: i64,
-) -> Result<Vec<HangingRow>, Error> {
-    let mut rows = open_in(cluster, leader, partitions).await?;
-    rows.retain(|row| row.open_seconds >= seconds_min);
-    if rows.is_empty() {
-        return Ok(rows);
-    }
-    let producer_id_filters = rows.iter().map(|row| row.producer_id).collect();
-    let filter = ListTransactionsRequest { producer_id_filters, ..Default::default() };
-    for listed in transactions::list(cluster, &Brokers::read(cluster).await?.online(), &filter).await {
-        for known in listed? {
-            let covers = |row: &HangingRow| {
-                known
-                    .topics
-                    .iter()
-                    .any(|one| one.topic == row.topic && one.partitions.contains(&row.partition))
-            };
-            rows.retain(|row| row.producer_id != known.producer_id || !covers(row));
-        }
-    }
-    // A transaction may have ended between the two questions, so the partitions are asked again.
-    let suspects = grouped(rows.iter().map(|row| ((Str::from(&row.topic), row.partition), ())));
-    let mut still_open = open_in(cluster, leader, &Vec::from_iter(suspects.into_keys())).await?;
-    let key = |row: &HangingRow| (row.topic.clone(), row.partition, row.start_offset);
-    let keys = std::collections::BTreeSet::from_iter(rows.iter().map(key));
-    still_open.retain(|row| keys.contains(&key(row)));
-    Ok(still_open)
-}
-
-/// The transactions that are open in partitions of one leader.
-async fn open_in(
-    cluster: &Cluster,
-    leader: i32,
-    partitions: &[(Str, i32)],
-) -> Result<Vec<HangingRow>, Error> {
-    let mut rows = Vec::new();
-    for batch in partitions.chunks(BATCH_PARTITIONS) {
-        let topics = grouped(batch.iter().cloned()).into_iter();
-        let topics =
-            topics.map(|(name, partition_indexes)| TopicRequest { name, partition_indexes }).collect();
-        for topic in ask(cluster, leader, &DescribeProducersRequest { topics }).await?.topics {
-            // A topic that has just been deleted, or that its leader has not heard of yet, holds no transaction.
-            let is_known = |code: i16| ErrorCode::from(code) != ErrorCode::UnknownTopicOrPartition;
-            for partition in topic.partitions.into_iter().filter(|one| is_known(one.error_code)) {
-                Error::check(partition.error_code, partition.error_message.as_ref())?;
-                let open = partition.active_producers.iter().filter(|one| one.current_txn_start_offset >= 0);
-                rows.extend(open.map(|one| HangingRow {
-                    topic: topic.name.to_string(),
-                    partition: partition.partition_index,
-                    producer_id: one.producer_id,
-                    producer_epoch: one.producer_epoch,
-                    start_offset: one.current_txn_start_offset,
-                    last_write_at: one.last_timestamp,
-                    open_seconds: now_ms().saturating_sub(one.last_timestamp).max(0) / 1000,
-                    coordinator_epoch: one.coordinator_epoch,
-                }));
-            }
-        }
-    }
-    Ok(rows)
 }

@@ -22,6 +22,8 @@ pub struct OverviewQuery {
     /// Reads the cluster again before the response.
     #[serde(default)]
     fresh: bool,
+    /// False leaves out the topics of services, like the internal ones.
+    services: Option<bool>,
 }
 
 /// The cluster at a glance. Topics, partitions, records and rates leave out internal topics.
@@ -66,7 +68,8 @@ pub async fn overview(
     let Look { snapshot, is_loading } = look?;
     let layout = &snapshot.layout;
     let topics = layout.topics.iter().filter(|topic| !topic.is_internal);
-    let topics = Vec::from_iter(topics.map(|topic| TopicRow::new(topic, &snapshot)));
+    let mut topics = Vec::from_iter(topics.map(|topic| TopicRow::new(topic, &snapshot)));
+    topics.retain(|topic| !topic.service || query.services != Some(false));
     let mut groups = Vec::from_iter(layout.groups.iter().map(|group| GroupRow::new(group, &snapshot)));
     groups.sort_by_key(|group| Reverse(group.lag));
     let findings = findings(&snapshot, &groups, Option::as_ref(&connect));

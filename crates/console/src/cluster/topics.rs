@@ -1,10 +1,11 @@
 //! The list of topics.
 
+use cluster_jobs::topic_owners::{self, TopicOwner};
 use gateway::{Access, ApiError, Params};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::read::topics::Topic;
+use super::read::topics::{self, Topic};
 use super::snapshot::Snapshot;
 use super::watch;
 use crate::list::{Answer, List, ListQuery};
@@ -14,6 +15,10 @@ use crate::list::{Answer, List, ListQuery};
 pub struct TopicRow {
     name: String,
     internal: bool,
+    /// Whether it is a topic of the schema registry, Connect or another built-in service.
+    pub service: bool,
+    /// What keeps its state in the topic, to judge by the name.
+    owner: Option<TopicOwner>,
     /// The mirror of which the topic is a copy. Null also if the user lacks DescribeConfigs on the cluster.
     pub mirror: Option<String>,
     pub partitions: usize,
@@ -44,6 +49,8 @@ pub struct TopicFilter {
     /// Includes the topics in which the brokers keep their own data.
     #[serde(default)]
     internal: bool,
+    /// False leaves out the topics of services.
+    services: Option<bool>,
 }
 
 impl TopicRow {
@@ -53,9 +60,12 @@ impl TopicRow {
         let tiered = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.tiered.0.get(topic.name.as_str()));
         let readers =
             snapshot.lags.as_ref().map(|lags| lags.topics.get(&topic.name).copied().unwrap_or_default());
+        let exists = |name: &str| topics::find(&snapshot.layout.topics, name).is_some();
         TopicRow {
             name: topic.name.to_string(),
             internal: topic.is_internal,
+            service: topic_owners::is_of_service(&topic.name, &exists),
+            owner: TopicOwner::of(&topic.name),
             mirror: snapshot.control.copies.mirrors.get(&topic.id).cloned(),
             partitions: topic.partition_count(),
             replication_factor: topic.replication_factor(&snapshot.control.moves),
@@ -83,6 +93,7 @@ pub async fn topic_rows(
 ) -> Result<Answer<TopicRow>, ApiError> {
     let look = watch::look_for(&access, &query).await?;
     let topics = look.snapshot.layout.topics.iter().filter(|topic| filter.internal || !topic.is_internal);
-    let rows = topics.map(|topic| TopicRow::new(topic, &look.snapshot)).collect();
+    let rows = topics.map(|topic| TopicRow::new(topic, &look.snapshot));
+    let rows = rows.filter(|row| !row.service || filter.services != Some(false)).collect();
     Ok(query.answer("topics", rows)?.loading(look.is_loading))
 }

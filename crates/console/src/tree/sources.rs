@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Admin, CoordinatorKind, Error, ErrorCode, GroupFilter, NodeId, Str, attempt};
+use cluster_jobs::users;
 use gateway::ApiError;
 use metadata::features::{METADATA_VERSION, MetadataVersion};
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -16,7 +17,7 @@ use protocol::messages::{
 use serde_json::json;
 
 use super::{Children, Node};
-use crate::access::{acls, quotas, tokens, users};
+use crate::access::{acls, quotas, tokens};
 
 /// The types of config resources, each with the source of the values that were set for such a resource.
 const CONFIG_TYPES: [(i8, &str, i8); 4] =
@@ -90,7 +91,7 @@ impl Source {
             Source::Offsets(group) => offsets(admin, &group).await?,
             Source::Quorum => quorum(&describe_quorum(admin).await?)?,
             Source::Quotas => quotas::quotas(admin).await?.into_iter().map(quota).collect(),
-            Source::Scram => scram(&users::users(admin, None).await?),
+            Source::Scram => scram(&users::describe(admin, None).await?),
             Source::Tokens => match tokens::tokens(admin).await {
                 Err(error) if tokens::unavailable(&error).is_some() => Vec::new(),
                 tokens => tokens?.iter().map(|token| (token.id.clone(), file(json!(token)))).collect(),
@@ -265,13 +266,13 @@ fn quota(quotas: quotas::Quotas) -> (String, Node) {
     (name, Node::Directory(values.collect()))
 }
 
-fn scram(users: &[users::ScramUser]) -> Children {
-    let mechanisms = users::MECHANISMS.map(|(_, hash)| {
-        let users = users.iter().filter_map(|user| {
-            let index = user.mechanisms.iter().position(|name| name == hash.mechanism())?;
-            Some((user.name.clone(), file(json!({ "iterations": user.iterations.get(index)? }))))
+fn scram(users: &users::Users) -> Children {
+    let mechanisms = users::MECHANISMS.map(|(number, mechanism)| {
+        let users = users.iter().filter_map(|(name, infos)| {
+            let info = infos.iter().find(|info| info.mechanism == number)?;
+            Some((name.clone(), file(json!({ "iterations": info.iterations }))))
         });
-        (hash.mechanism(), Node::Directory(users.collect()))
+        (mechanism, Node::Directory(users.collect()))
     });
     named(mechanisms)
 }

@@ -19,5 +19,5 @@ mod topics;
 mod users;
 mod yaml;
 
+pub use cluster_jobs::users::NODE_USER;
 pub(crate) use command::{COMMAND_LINE, main};
-pub use users::NODE_USER;

@@ -2,15 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use client::{
-    Acl, AclOperation, AclPermission, Admin, ConfigResource, Error, NodeId, PatternType, Properties,
-    ResourceType,
-};
+use client::{Acl, AclOperation, AclPermission, Admin, Error, PatternType, Properties, ResourceType};
+use cluster_jobs::users;
 use metadata::configs::{authorizer, group, topic};
 use regex::Regex;
 
 use super::resource::{Id, Kind, Lists, Resource, Resources};
-use super::{acls, schemas, users};
+use super::{acls, schemas};
 use crate::ToolExit;
 use crate::streams_groups::has_generated_ending;
 
@@ -39,10 +37,7 @@ impl Protection {
         let mut protection = Protection::default();
         let metadata = admin.metadata(None).await?;
         for broker in &metadata.brokers {
-            let configs = admin.describe_configs(&ConfigResource::Broker(NodeId(broker.node_id))).await?;
-            protection
-                .nodes
-                .push(configs.into_iter().filter_map(|(key, entry)| Some((key, entry.value?))).collect());
+            protection.nodes.push(users::node_configs(admin, broker.node_id).await?);
         }
         let copies = match (mirror::Destination { admin: admin.clone() }).copies().await {
             // Apache Kafka has no mirrors.
@@ -67,7 +62,7 @@ impl Protection {
             let need = "To see what the nodes use, --delete needs DescribeConfigs on the cluster";
             ToolExit::error(format!("{need}: {}", stop.into_message()))
         })?;
-        if kinds.contains(&Kind::Users) && protection.nodes.iter().any(hides_its_user) {
+        if kinds.contains(&Kind::Users) && protection.nodes.iter().any(users::hides_its_user) {
             return Err(ToolExit::error(
                 "The nodes authenticate with SCRAM, and their configs do not tell as which user. Leave users out of \
                  --delete, and use: barnabas users remove",
@@ -209,14 +204,4 @@ fn is_named_as_state(topic: &str) -> bool {
 
 fn is_of_connect(topic: &str) -> bool {
     topic.split(['-', '_', '.']).any(|word| word == "connect") && is_named_as_state(topic)
-}
-
-/// A node's own user is a secret. It can be narrowed down only if it needs rights, and the super users are known.
-fn hides_its_user(node: &Properties) -> bool {
-    let value = |key: &str| node.get(key).map_or("", String::as_str);
-    let mechanisms = ["sasl.mechanism.inter.broker.protocol", "sasl.mechanism.controller.protocol"];
-    let needs_rights =
-        !value(authorizer::CLASS_NAME).is_empty() && value(authorizer::ALLOW_EVERYONE) != "true";
-    let is_known = needs_rights && node.contains_key(authorizer::SUPER_USERS);
-    !is_known && mechanisms.iter().any(|key| value(key).starts_with("SCRAM"))
 }

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use client::{Admin, Error, Properties};
-use protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
-use protocol::messages::{AlterClientQuotasRequest, DescribeClientQuotasRequest};
+use cluster_jobs::quotas;
 use serde_json::{Value, json};
 use text::Fault;
 
@@ -63,10 +62,8 @@ pub fn export(entity: &Entity, resource: &Resource) -> Value {
 }
 
 pub async fn read(admin: &Admin) -> Result<Resources, Error> {
-    let response = admin.call(&DescribeClientQuotasRequest { components: Vec::new(), strict: false }).await?;
-    Error::check(response.error_code, response.error_message.as_ref())?;
     let mut found = Resources::new();
-    for entry in response.entries.unwrap_or_default() {
+    for entry in quotas::all(admin).await? {
         let mut entity = Entity::new();
         for (key, entity_type) in TYPES {
             let part = entry.entity.iter().find(|part| part.entity_type == entity_type);
@@ -85,17 +82,11 @@ pub async fn write(
     change: &Change,
     validate_only: bool,
 ) -> Result<(), Error> {
-    let mut entry = EntryData::default();
+    let mut parts = Vec::new();
     for (key, entity_type) in TYPES {
-        if let Some(name) = entity.get(key) {
-            let entity_name = (name != DEFAULT).then(|| name.as_str().into());
-            entry.entity.push(EntityData { entity_type: entity_type.into(), entity_name });
-        }
+        parts.extend(entity.get(key).map(|name| (entity_type, (name != DEFAULT).then_some(name.as_str()))));
     }
-    for (key, limit) in change.fields() {
-        let value = limit.and_then(|limit| limit.parse().ok()).unwrap_or_default();
-        entry.ops.push(OpData { key: key.into(), value, remove: limit.is_none() });
-    }
-    let response = admin.call(&AlterClientQuotasRequest { entries: vec![entry], validate_only }).await?;
-    response.entries.iter().try_for_each(|entry| Error::check(entry.error_code, entry.error_message.as_ref()))
+    let limits =
+        change.fields().map(|(key, limit)| (key, limit.and_then(|limit| limit.parse().ok()))).collect();
+    quotas::alter(admin, parts, limits, validate_only).await
 }

@@ -165,6 +165,9 @@ pub async fn write(admin: &Admin, name: &str, change: &Change, validate_only: bo
         }
     }
     for (key, value) in change.fields() {
+        if validate_only && change.action == Action::Update && key == PARTITIONS {
+            crate::own_command::warn(cluster_jobs::topic_owners::warning(name));
+        }
         if validate_only
             && let Some(warning) = units::short_retention(&format!("{key}={}", value.unwrap_or_default()))
         {

@@ -1,9 +1,7 @@
 //! SCRAM users. Each field is a mechanism with its password. Brokers do not return passwords, so a login compares them.
 
 use client::{Admin, Cluster, Error, ErrorCode};
-use protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
-use protocol::messages::describe_user_scram_credentials_request::UserName;
-use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
+use cluster_jobs::users::{self, MECHANISMS, NODE_USER, mechanism_name};
 use settings::secrets::HIDDEN;
 use text::Fault;
 
@@ -12,11 +10,6 @@ use super::plan::{Action, Change};
 use super::resource::{Id, Resource, Resources};
 use super::yaml::Node;
 use crate::ToolExit;
-use crate::configs::credentials::{self, Credential, ITERATIONS, MECHANISMS, mechanism_name};
-
-/// The SCRAM user of all nodes after `barnabas secure`, and the common name of their certificates. One name lets a node
-/// join later without a change of `super.users`.
-pub const NODE_USER: &str = "barnabas-node";
 
 pub fn parse(item: &Node, read: ReadSource<'_>) -> Result<(Id, Resource), Fault> {
     item.check_keys(&["name", "password", "mechanisms"])?;
@@ -47,7 +40,7 @@ fn with_password(mechanisms: Vec<&str>, password: &str) -> Resource {
 
 pub async fn read(admin: &Admin) -> Result<Resources, Error> {
     let mut found = Resources::new();
-    for (name, infos) in crate::users::users(admin).await? {
+    for (name, infos) in users::describe(admin, None).await? {
         let mechanisms = infos.iter().map(|info| mechanism_name(info.mechanism)).collect();
         found.insert(Id::User(name), with_password(mechanisms, HIDDEN));
     }
@@ -93,23 +86,15 @@ pub fn check(name: &str, change: &Change) -> Result<(), ToolExit> {
 }
 
 pub async fn write(admin: &Admin, name: &str, change: &Change) -> Result<(), ToolExit> {
-    let users = Some(vec![UserName { name: name.into() }]);
-    let before = admin.call(&DescribeUserScramCredentialsRequest { users }).await?.results;
+    if change.action == Action::Update {
+        crate::users::warn_if_of_nodes(admin, name).await;
+    }
     for (key, password) in change.fields() {
-        let mechanism = credentials::mechanism(key).unwrap_or_default();
-        let mut request = AlterUserScramCredentialsRequest::default();
-        if let Some(password) = password {
-            // A new password must not weaken the hash.
-            let old = before
-                .iter()
-                .flat_map(|user| &user.credential_infos)
-                .find(|info| info.mechanism == mechanism);
-            let iterations = old.map_or(*ITERATIONS.start(), |info| info.iterations);
-            request.upsertions.push(Credential { mechanism, iterations, password }.upsertion(name)?);
-        } else {
-            request.deletions.push(ScramCredentialDeletion { name: name.into(), mechanism });
+        let mechanism = users::mechanism(key).unwrap_or_default();
+        match password {
+            Some(password) => users::set_password(admin, name, mechanism, password, None).await?,
+            None => users::delete(admin, name, mechanism).await?,
         }
-        crate::users::alter(admin, request).await?;
     }
     Ok(())
 }

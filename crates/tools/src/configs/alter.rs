@@ -87,6 +87,14 @@ pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<
     if *kind == Kind::BrokerLoggers {
         check_loggers(admin, name, change).await?;
     }
+    if *kind == Kind::Topics
+        && let Some(ms) = change.set.get("retention.ms")
+    {
+        let is_short = crate::units::short_retention(&format!("retention.ms={ms}")).is_some();
+        crate::own_command::warn(
+            is_short.then(|| format!("retention.ms={ms} keeps records for only {ms} ms.")),
+        );
+    }
     admin.alter_configs(&resource, &change.operations()).await.map_err(refused)?;
     if *kind == Kind::Brokers {
         // Brokers accept any name, because a plugin may read it.

@@ -1,11 +1,9 @@
-//! SCRAM credentials of users (KIP-554). A password is salted and hashed before it leaves this process (RFC
-//! 5802).
+//! SCRAM credentials of users (KIP-554), in the syntax and the words of kafka-configs.
 
 use client::Error;
+use cluster_jobs::users::{self, Credential, ITERATIONS_MIN, mechanism, mechanism_name};
 use protocol::Str;
-use protocol::messages::alter_user_scram_credentials_request::{
-    ScramCredentialDeletion, ScramCredentialUpsertion,
-};
+use protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
 use protocol::messages::describe_user_scram_credentials_request::UserName;
 use protocol::messages::describe_user_scram_credentials_response::CredentialInfo;
 use protocol::messages::{AlterUserScramCredentialsRequest, DescribeUserScramCredentialsRequest};
@@ -16,21 +14,6 @@ use super::refused;
 use crate::ToolExit;
 use crate::admin::Admin;
 use crate::output::say;
-
-/// The SCRAM mechanisms, as (number in the protocol, name).
-pub const MECHANISMS: [(i8, &str); 2] = [(1, "SCRAM-SHA-256"), (2, "SCRAM-SHA-512")];
-const ITERATIONS_MIN: i32 = 4096;
-/// The numbers of iterations that brokers accept.
-pub const ITERATIONS: std::ops::RangeInclusive<i32> = ITERATIONS_MIN..=16384;
-const SALT_BYTES: usize = 24;
-
-pub fn mechanism(name: &str) -> Option<i8> {
-    MECHANISMS.iter().find(|(_, known)| *known == name).map(|(number, _)| *number)
-}
-
-pub fn mechanism_name(number: i8) -> &'static str {
-    MECHANISMS.iter().find(|(known, _)| *known == number).map_or("UNKNOWN", |(_, name)| name)
-}
 
 pub fn is_mechanism(config: &str) -> bool {
     mechanism(config).is_some()
@@ -52,75 +35,45 @@ pub fn check(entities: &[Entity], change: &Change) -> Result<(), ToolExit> {
             "Cannot alter both quota and SCRAM credential configs simultaneously for 'users' using --bootstrap-server.",
         ));
     }
-    change.set.iter().try_for_each(|(name, text)| Credential::read(name, text).map(drop))
+    change.set.iter().try_for_each(|(name, text)| parse(name, text).map(drop))
 }
 
-#[derive(Debug, PartialEq, Eq)]
-pub struct Credential<'a> {
-    pub mechanism: i8,
-    pub iterations: i32,
-    pub password: &'a str,
-}
-
-impl<'a> Credential<'a> {
-    /// Parses `iterations=8192,password=…`; `iterations` is optional.
-    fn read(name: &str, text: &'a str) -> Result<Credential<'a>, ToolExit> {
-        let invalid = || {
-            // The word `password` may be misspelled, so any value but the iterations is hidden.
-            let secret = text.match_indices('=').find(|(at, _)| !text[..*at].ends_with("iterations"));
-            let text = secret.map_or(text.to_owned(), |(at, _)| format!("{}[hidden]", &text[..=at]));
-            // Kafka's message spells the mechanism like its Java enum constant, with underscores.
-            ToolExit::error(format!("Invalid credential property {}={text}", name.replace('-', "_")))
-        };
-        let (iterations, rest) = match text.strip_prefix("iterations=") {
-            None => (ITERATIONS_MIN, text),
-            Some(rest) => {
-                let (number, rest) = rest.split_once(',').ok_or_else(invalid)?;
-                (number.parse().map_err(|_| invalid())?, rest)
-            }
-        };
-        let password = rest.strip_prefix("password=").ok_or_else(invalid)?;
-        if iterations < ITERATIONS_MIN {
-            return Err(ToolExit::error(format!(
-                "Iterations {iterations} is less than the minimum {ITERATIONS_MIN} required for {name}"
-            )));
+/// Parses `iterations=8192,password=…`; `iterations` is optional.
+fn parse<'a>(name: &str, text: &'a str) -> Result<Credential<'a>, ToolExit> {
+    let invalid = || {
+        // The word `password` may be misspelled, so any value but the iterations is hidden.
+        let secret = text.match_indices('=').find(|(at, _)| !text[..*at].ends_with("iterations"));
+        let text = secret.map_or(text.to_owned(), |(at, _)| format!("{}[hidden]", &text[..=at]));
+        // Kafka's message spells the mechanism like its Java enum constant, with underscores.
+        ToolExit::error(format!("Invalid credential property {}={text}", name.replace('-', "_")))
+    };
+    let (iterations, rest) = match text.strip_prefix("iterations=") {
+        None => (ITERATIONS_MIN, text),
+        Some(rest) => {
+            let (number, rest) = rest.split_once(',').ok_or_else(invalid)?;
+            (number.parse().map_err(|_| invalid())?, rest)
         }
-        Ok(Credential { mechanism: mechanism(name).ok_or_else(invalid)?, iterations, password })
+    };
+    let password = rest.strip_prefix("password=").ok_or_else(invalid)?;
+    if iterations < ITERATIONS_MIN {
+        return Err(ToolExit::error(format!(
+            "Iterations {iterations} is less than the minimum {ITERATIONS_MIN} required for {name}"
+        )));
     }
-
-    /// The credential for a request, with a new salt.
-    pub fn upsertion(&self, user: &str) -> Result<ScramCredentialUpsertion, ToolExit> {
-        let mut salt = [0u8; SALT_BYTES];
-        platform::fill_random(&mut salt).map_err(|error| ToolExit::error(error.to_string()))?;
-        Ok(ScramCredentialUpsertion {
-            name: Str::from(user),
-            mechanism: self.mechanism,
-            iterations: self.iterations,
-            salt: salt.to_vec().into(),
-            salted_password: self.salted(&salt).into(),
-        })
-    }
-
-    fn salted(&self, salt: &[u8]) -> Vec<u8> {
-        let hash = if self.mechanism == 1 { sasl::ScramHash::Sha256 } else { sasl::ScramHash::Sha512 };
-        hash.salted_password(self.password.as_bytes(), salt, self.iterations.unsigned_abs())
-    }
+    Ok(Credential { mechanism: mechanism(name).ok_or_else(invalid)?, iterations, password })
 }
 
 pub async fn alter(admin: &Admin, user: &str, change: &Change) -> Result<(), ToolExit> {
     let mut request = AlterUserScramCredentialsRequest::default();
     for (name, text) in &change.set {
-        request.upsertions.push(Credential::read(name, text)?.upsertion(user)?);
+        request.upsertions.push(parse(name, text)?.upsertion(user)?);
     }
     for name in &change.delete {
         let mechanism = mechanism(name).unwrap_or_default();
         request.deletions.push(ScramCredentialDeletion { name: Str::from(user), mechanism });
     }
-    let response = admin.call(&request).await.map_err(refused)?;
-    for result in response.results {
-        Error::check(result.error_code, result.error_message.as_ref()).map_err(refused)?;
-    }
-    Ok(())
+    crate::users::warn_if_of_nodes(admin, user).await;
+    users::alter(admin, request).await.map_err(refused)
 }
 
 pub async fn describe(admin: &Admin, user: Option<&str>) -> Result<(), ToolExit> {
@@ -149,8 +102,7 @@ mod tests {
 
     #[test]
     fn credentials_parse_as_in_kafka() {
-        let read =
-            |name, text| Credential::read(name, text).map(|one| (one.iterations, one.password.to_owned()));
+        let read = |name, text| parse(name, text).map(|one| (one.iterations, one.password.to_owned()));
         let error = |text: &str| Err(ToolExit::error(text));
         for (name, text, expected) in [
             ("SCRAM-SHA-256", "iterations=8192,password=a,b=c", Ok((8192, "a,b=c".to_owned()))),
@@ -169,17 +121,5 @@ mod tests {
         ] {
             assert_eq!(read(name, text), expected, "{text}");
         }
-    }
-
-    #[test]
-    fn salted_password_matches_the_example_of_the_rfc() {
-        // The example of RFC 7677.
-        let credential = Credential { mechanism: 1, iterations: 4096, password: "pencil" };
-        let salt =
-            [0x5b, 0x6d, 0x99, 0x68, 0x9d, 0x12, 0x35, 0x8e, 0xec, 0xa0, 0x4b, 0x14, 0x12, 0x36, 0xfa, 0x81];
-        let salted = credential.salted(&salt);
-        let hex: String = salted.iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(hex, "c4a49510323ab4f952cac1fa99441939e78ea74d6be81ddf7096e87513dc615d");
-        assert_eq!(Credential { mechanism: 2, ..credential }.salted(&salt).len(), 64);
     }
 }

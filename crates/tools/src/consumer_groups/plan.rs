@@ -120,18 +120,14 @@ pub async fn at_time_or_end(
     topic_partitions: &[TopicAndPartition],
     timestamp: i64,
 ) -> Result<(Plan, Vec<TopicAndPartition>), ToolExit> {
+    // The ends are read first. A record that arrives after the search by time has found none must not be skipped.
+    let ends = offsets_at(admin, topic_partitions, LATEST).await;
     let mut plan = offsets_at(admin, topic_partitions, timestamp).await?;
-    let without_record: Vec<TopicAndPartition> = plan
-        .iter()
-        .filter(|(_, offset)| *offset < 0)
-        .map(|(topic_partition, _)| topic_partition.clone())
-        .collect();
-    let mut latest: BTreeMap<TopicAndPartition, i64> =
-        offsets_at(admin, &without_record, LATEST).await?.into_iter().collect();
-    for (topic_partition, offset) in &mut plan {
-        if let Some(end) = latest.remove(topic_partition) {
-            *offset = end;
-        }
+    let ends = BTreeMap::from_iter(ends?);
+    let mut without_record = Vec::new();
+    for (topic_partition, offset) in plan.iter_mut().filter(|(_, offset)| *offset < 0) {
+        *offset = ends.get(topic_partition).copied().unwrap_or(*offset);
+        without_record.push(topic_partition.clone());
     }
     Ok((plan, without_record))
 }

@@ -1,12 +1,13 @@
 //! `--alter`, which adds partitions, and `--delete`.
 
+use cluster_jobs::topic_owners;
 use protocol::Str;
 use protocol::messages::create_partitions_request::{CreatePartitionsAssignment, CreatePartitionsTopic};
 
 use super::{create, existing};
-use crate::ToolExit;
 use crate::admin::Admin;
 use crate::options::Parsed;
+use crate::{ToolExit, own_command};
 
 pub async fn alter(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let metadata = admin.metadata(None).await?;
@@ -28,6 +29,9 @@ pub async fn alter(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     if topics.is_empty() {
         return Ok(());
     }
+    for name in &names {
+        own_command::warn(topic_owners::warning(name));
+    }
     Ok(admin.create_partitions(topics).await?)
 }
 
@@ -35,6 +39,9 @@ pub async fn delete(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let names = existing(&admin.metadata(None).await?, parsed)?;
     if names.is_empty() {
         return Ok(());
+    }
+    for name in &names {
+        own_command::warn(topic_owners::warning(name));
     }
     Ok(admin.delete_topics(&names).await?)
 }

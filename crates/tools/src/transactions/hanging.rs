@@ -2,11 +2,10 @@
 //! marker to that partition.
 
 use client::Error;
-use protocol::ErrorCode;
-use protocol::messages::ListTransactionsRequest;
+use cluster_jobs::hanging;
 use types::TopicPartition;
 
-use super::partitions::producers;
+use super::partitions::{leader, producers};
 use super::{failed, print_table, with_admin};
 use crate::ToolExit;
 use crate::admin::Admin;
@@ -79,42 +78,26 @@ async fn hanging(
     partition: &TopicPartition,
     age_min: i64,
 ) -> Result<Vec<[String; 8]>, Error> {
+    let broker = match broker {
+        Some(broker) => broker,
+        None => leader(admin, partition).await?,
+    };
+    let age = |time_ms: i64| crate::dates::now_ms().saturating_sub(time_ms);
+    let mut old = producers(admin, Some(broker), partition).await?;
+    old.retain(|producer| producer.current_txn_start_offset >= 0 && age(producer.last_timestamp) > age_min);
+    let open = old.into_iter().map(|producer| (partition.clone(), producer)).collect();
     let mut rows = Vec::new();
-    for one in producers(admin, broker, partition).await? {
-        let age = crate::dates::now_ms().saturating_sub(one.last_timestamp);
-        if one.current_txn_start_offset >= 0
-            && age > age_min
-            && !has_coordinator(admin, one.producer_id, partition).await?
-        {
-            rows.push([
-                partition.topic.to_string(),
-                partition.partition.to_string(),
-                one.producer_id.to_string(),
-                one.producer_epoch.to_string(),
-                one.coordinator_epoch.to_string(),
-                one.current_txn_start_offset.to_string(),
-                one.last_timestamp.to_string(),
-                (age / MINUTE_MS).to_string(),
-            ]);
-        }
+    for (_, one) in hanging::among(admin, broker, open).await? {
+        rows.push([
+            partition.topic.to_string(),
+            partition.partition.to_string(),
+            one.producer_id.to_string(),
+            one.producer_epoch.to_string(),
+            one.coordinator_epoch.to_string(),
+            one.current_txn_start_offset.to_string(),
+            one.last_timestamp.to_string(),
+            (age(one.last_timestamp) / MINUTE_MS).to_string(),
+        ]);
     }
     Ok(rows)
-}
-
-/// Whether a coordinator has a transaction of this producer that includes the partition.
-async fn has_coordinator(admin: &Admin, producer_id: i64, partition: &TopicPartition) -> Result<bool, Error> {
-    let filters = ListTransactionsRequest { producer_id_filters: vec![producer_id], ..Default::default() };
-    for (_, listed) in admin.list_transactions(&filters).await? {
-        let topics = match admin.describe_transaction(&listed.transactional_id).await {
-            Err(Error::Broker(ErrorCode::TransactionalIdNotFound, _)) => continue,
-            described => described?.1.topics,
-        };
-        if topics
-            .iter()
-            .any(|one| one.topic == *partition.topic && one.partitions.contains(&partition.partition))
-        {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }

@@ -1,11 +1,11 @@
 //! The commands for one partition: `describe-producers` and `abort`.
 
 use client::Error;
+use cluster_jobs::hanging::{self, Open};
 use protocol::ErrorCode;
+use protocol::messages::DescribeProducersRequest;
 use protocol::messages::describe_producers_request::TopicRequest;
 use protocol::messages::describe_producers_response::ProducerState;
-use protocol::messages::write_txn_markers_request::{WritableTxnMarker, WritableTxnMarkerTopic};
-use protocol::messages::{DescribeProducersRequest, WriteTxnMarkersRequest};
 use types::TopicPartition;
 
 use super::{failed, or_none, print_table, with_admin};
@@ -49,7 +49,7 @@ pub fn describe_producers(arguments: &Arguments) -> Result<(), ToolExit> {
 }
 
 /// The partition's leader. Fails at once if the partition does not exist.
-async fn leader(admin: &Admin, partition: &TopicPartition) -> Result<i32, Error> {
+pub async fn leader(admin: &Admin, partition: &TopicPartition) -> Result<i32, Error> {
     let topic = admin.cluster.topic(&partition.topic).await?;
     topic.partition(partition.partition).ok_or(Error::Broker(ErrorCode::UnknownTopicOrPartition, None))?;
     Ok(admin.cluster.leader(&partition.topic, partition.partition).await?.0)
@@ -85,16 +85,8 @@ pub fn abort(arguments: &Arguments) -> Result<(), ToolExit> {
         let ProducerState { producer_id, producer_epoch, .. } = producer;
         let producer_epoch = i16::try_from(producer_epoch)
             .map_err(|_| ToolExit::error(format!("{producer_epoch} is not a valid producer epoch")))?;
-        // The coordinator epoch is -1 if the producer has no marker in this partition yet. Use 0 in that case.
         let coordinator_epoch = producer.coordinator_epoch.max(0);
-        let marker = WritableTxnMarker {
-            producer_id,
-            producer_epoch,
-            coordinator_epoch,
-            transaction_result: false,
-            ..Default::default()
-        };
-        write_marker(admin, &partition, marker).await.map_err(|error| {
+        write_marker(admin, (partition.clone(), producer)).await.map_err(|error| {
             let action = format!(
                 "abort transaction AbortTransactionSpec(topicPartition={partition}, producerId={producer_id}, \
                  producerEpoch={producer_epoch}, coordinatorEpoch={coordinator_epoch})"
@@ -134,17 +126,14 @@ fn named_producer(arguments: &Arguments) -> Result<ProducerState, ToolExit> {
     })
 }
 
-async fn write_marker(
-    admin: &Admin,
-    partition: &TopicPartition,
-    mut marker: WritableTxnMarker,
-) -> Result<(), Error> {
-    marker.topics.push(WritableTxnMarkerTopic {
-        name: (&*partition.topic).into(),
-        partition_indexes: vec![partition.partition],
-    });
-    let request = WriteTxnMarkersRequest { markers: vec![marker] };
-    let response = admin.call_node(leader(admin, partition).await?, &request).await?;
-    let topics = response.markers.iter().flat_map(|marker| &marker.topics);
-    topics.flat_map(|topic| &topic.partitions).try_for_each(|answer| Error::check(answer.error_code, None))
+async fn write_marker(admin: &Admin, open: Open) -> Result<(), Error> {
+    if crate::own_command::is_running()
+        && hanging::without_coordinator(admin, vec![open.clone()]).await.is_ok_and(|left| left.is_empty())
+    {
+        eprintln!(
+            "WARN This transaction does not hang, and could still commit in its other partitions. To abort all of it: \
+             barnabas transactions forceTerminateTransaction --transactionalId ID"
+        );
+    }
+    hanging::abort(admin, leader(admin, &open.0).await?, &open).await
 }

@@ -6,9 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::StatusCode;
-use client::messages::IncrementalAlterConfigsRequest;
-use client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use client::{Cluster, Error, Str, boxed};
+use client::{Admin, Cluster, Error, Str, boxed};
+use cluster_jobs::throttles::{self, Move, RATE_MIN, RATES, REPLICAS};
 use futures_util::future::join_all;
 use gateway::{Access, ApiError, Body};
 use serde::Deserialize;
@@ -16,17 +15,11 @@ use tokio::sync::Mutex;
 use utoipa::ToSchema;
 
 use crate::cluster::read::brokers::Brokers;
-use crate::cluster::read::configs::{self, BATCH_TOPICS, BROKER, TOPIC};
-use crate::cluster::read::controller::{self, Moves, Moving};
-use crate::cluster::read::{ask, ask_any, topics};
+use crate::cluster::read::configs;
+use crate::cluster::read::controller::{self, Moves};
+use crate::cluster::read::topics;
 use crate::cluster::watch;
 
-const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
-const REPLICAS: [&str; 2] =
-    ["leader.replication.throttled.replicas", "follower.replication.throttled.replicas"];
-/// The controller refuses a longer value.
-const VALUE_BYTES_MAX: usize = i16::MAX as usize;
-const RATE_MIN: i64 = 1024;
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// The task gives up after this many failed checks in a row, which take at least an hour.
 const FAILURES_MAX: u32 = 3600;
@@ -110,20 +103,14 @@ pub async fn set(access: &Access, cluster: &Cluster, moves: &Moves, rate: i64) -
     known_topics.extend(moves.keys().cloned());
     known_brokers.extend(&brokers);
     drop(known);
-    let topics = Vec::from_iter(moves.iter().map(|(topic, all)| {
-        resource(TOPIC, topic.clone(), REPLICAS, [Some(replicas(all, false)), Some(replicas(all, true))])
-    }));
-    alter(cluster, &topics, &brokers, Some(rate.to_string().into())).await
-}
-
-/// The sources of the moves, or their destinations, as `partition:broker,...`.
-fn replicas(moves: &BTreeMap<i32, Moving>, are_destinations: bool) -> Str {
-    let pairs = moves.iter().flat_map(|(partition, one)| {
-        let brokers = one.replicas.iter().filter(move |id| one.adding.contains(id) == are_destinations);
-        brokers.map(move |id| format!("{partition}:{id}"))
-    });
-    let text = Vec::from_iter(pairs).join(",");
-    if text.len() > VALUE_BYTES_MAX { "*".into() } else { text.into() }
+    let mut throttled = throttles::Moves::new();
+    for (topic, partitions) in moves {
+        for (partition, moving) in partitions {
+            throttled
+                .insert((topic.to_string(), *partition), Move::running(&moving.replicas, &moving.adding));
+        }
+    }
+    throttles::set(&Admin::new(cluster.clone()), &throttled, &brokers, rate).await
 }
 
 async fn remove_at_end(cluster: Cluster, throttled: Arc<Throttled>) {
@@ -162,50 +149,7 @@ async fn remove_if_ended(cluster: &Cluster, throttled: &Throttled) -> Result<boo
 }
 
 async fn remove(cluster: &Cluster, topics: &[Str], brokers: &[i32]) -> Result<(), Error> {
-    let topics =
-        Vec::from_iter(topics.iter().map(|topic| resource(TOPIC, topic.clone(), REPLICAS, [None, None])));
-    alter(cluster, &topics, brokers, None).await
-}
-
-/// Only a broker itself accepts its configs. One that fails does not keep the others from their change.
-async fn alter(
-    cluster: &Cluster,
-    topics: &[AlterConfigsResource],
-    brokers: &[i32],
-    rate: Option<Str>,
-) -> Result<(), Error> {
-    let request = |resources| IncrementalAlterConfigsRequest { resources, validate_only: false };
-    let mut responses = Vec::new();
-    for batch in topics.chunks(BATCH_TOPICS) {
-        responses.push(ask_any(cluster, &request(batch.to_vec())).await);
-    }
-    for broker in brokers {
-        let resource = resource(BROKER, broker.to_string().into(), RATES, [rate.clone(), rate.clone()]);
-        responses.push(ask(cluster, *broker, &request(vec![resource])).await);
-    }
-    responses.into_iter().try_for_each(|response| {
-        response?
-            .responses
-            .iter()
-            .try_for_each(|one| Error::check(one.error_code, one.error_message.as_ref()))
-    })
-}
-
-/// A config without a value is deleted.
-fn resource(
-    resource_type: i8,
-    resource_name: Str,
-    names: [&str; 2],
-    values: [Option<Str>; 2],
-) -> AlterConfigsResource {
-    let config = |(name, value): (&str, Option<Str>)| AlterableConfig {
-        name: name.into(),
-        config_operation: i8::from(value.is_none()),
-        value,
-    };
-    AlterConfigsResource {
-        resource_type,
-        resource_name,
-        configs: names.into_iter().zip(values).map(config).collect(),
-    }
+    let admin = Admin::new(cluster.clone());
+    let of_topics = throttles::clear_topics(&admin, topics).await;
+    of_topics.and(throttles::set_rates(&admin, brokers, &RATES, None).await)
 }
