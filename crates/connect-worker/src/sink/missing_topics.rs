@@ -32,6 +32,17 @@ pub async fn watch(cluster: Cluster, topics: Topics, health: Health) {
     }
 }
 
+/// A consumer asks the broker to create a missing topic, and the denial of that looks like a denial to read.
+pub async fn explain_denial(cluster: &Cluster, topics: &[String], denial: Error) -> Error {
+    let advice = match problem(cluster, &Topics::Listed(topics.to_vec())).await {
+        Ok(Some(missing)) => {
+            format!("{missing} The connector can create them only with the permission Create.")
+        }
+        _ => "The connector's user needs the permission Read on its topics.".to_owned(),
+    };
+    Error::Broker(ErrorCode::TopicAuthorizationFailed, Some(format!("{denial}. {advice}")))
+}
+
 async fn problem(cluster: &Cluster, topics: &Topics) -> Result<Option<String>, Error> {
     match topics {
         Topics::Listed(names) => {

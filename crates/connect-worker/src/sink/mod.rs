@@ -57,6 +57,7 @@ struct Sink<'a> {
     pipeline: Pipeline,
     dead_letters: Option<DeadLetters<'a>>,
     progress: Progress,
+    cluster: Cluster,
     gaps: Gaps<'a>,
     /// The partitions that are not read until `gaps` has checked them.
     unchecked: Positions,
@@ -181,7 +182,8 @@ impl<'a> Sink<'a> {
             pipeline,
             dead_letters,
             progress: Progress::default(),
-            gaps: Gaps::new(run, cluster, offset_reset),
+            gaps: Gaps::new(run, cluster.clone(), offset_reset),
+            cluster,
             unchecked: Positions::new(),
             failing_check: None,
             batch: Vec::new(),
@@ -315,6 +317,10 @@ impl<'a> Sink<'a> {
                 self.run.instance.health.retrying(&mut self.failing_read, cause);
                 sleep(READ_BACKOFF).await;
                 Ok(Vec::new())
+            }
+            Err(error) if error.code() == Some(client::ErrorCode::TopicAuthorizationFailed) => {
+                let topics = self.run.connector.common.list("topics");
+                Err(missing_topics::explain_denial(&self.cluster, topics, error).await.into())
             }
             outcome => {
                 self.failing_read = None;

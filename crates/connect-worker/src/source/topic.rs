@@ -31,6 +31,12 @@ impl Topic {
         let attempt = || async {
             let response = cluster.refresh_or_create(&[name]).await?;
             let topic = response.topics.iter().find(|topic| topic.name.as_deref() == Some(name));
+            let denied = ErrorCode::TopicAuthorizationFailed;
+            if topic.is_some_and(|topic| topic.error_code == denied.code()) {
+                let advice =
+                    "The connector's user needs the permission Write on it, and Create if it does not exist.";
+                return Err(client::Error::Broker(denied, Some(format!("{} {advice}", denied.message()))));
+            }
             topic.map_or(Ok(()), |topic| client::Error::check(topic.error_code, None))?;
             let count = topic.map_or(0, |topic| topic.partitions.len() as i32);
             let missing = || Some(format!("it has no partition {above}"));

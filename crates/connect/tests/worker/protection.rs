@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
-use client::{Acl, AclOperation, Admin, Cluster, ResourcePattern};
+use client::{Acl, AclOperation, Admin, Cluster, ResourcePattern, ResourceType};
 use connect::{Mode, Options, Plan};
 use testkit::TestNode;
 
@@ -15,10 +15,14 @@ fn login(user_and_password: &str) -> String {
 fn allow(node: &TestNode, rights: &[(&str, AclOperation)]) {
     let acl =
         |&(user, operation): &(&str, AclOperation)| Acl::allow(user, operation, ResourcePattern::cluster());
+    create_acls(node, &Vec::from_iter(rights.iter().map(acl)));
+}
+
+fn create_acls(node: &TestNode, acls: &[Acl]) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let admin = Admin::new(Cluster::from_properties(&node.properties()).unwrap());
-        admin.create_acls(&Vec::from_iter(rights.iter().map(acl))).await.unwrap();
+        admin.create_acls(acls).await.unwrap();
     });
 }
 
@@ -97,6 +101,22 @@ fn the_cluster_checks_callers_and_their_rights() {
     }
     let shown = worker.expect(200, &format!("GET /connectors/a {ann}")).json["config"].take();
     assert_eq!(shown, serde_json::json!({"connector.class": "FileStreamSink", "name": "a"}));
+
+    // Ann may read a topic, but it is missing.
+    let resources = [
+        ResourcePattern::literal(ResourceType::Topic, "absent"),
+        ResourcePattern::literal(ResourceType::Group, "connect-b"),
+    ];
+    create_acls(&node, &resources.map(|resource| Acl::allow("User:ann", AclOperation::Read, resource)));
+    let jaas = node.properties()["sasl.jaas.config"].replace("admin", "ann");
+    let sink = serde_json::json!({"connector.class": "FileStreamSink", "topics": "absent", "consumer.override.security.protocol": "SASL_PLAINTEXT",
+        "consumer.override.sasl.mechanism": "PLAIN", "consumer.override.sasl.jaas.config": jaas});
+    worker.expect(201, &format!("PUT /connectors/b/config {admin} {sink}"));
+    worker.wait_for(
+        &format!("GET /connectors/b/status {admin}"),
+        "Exception: Not authorized to access topics: [absent]. These topics do not exist",
+        1,
+    );
 }
 
 #[test]
