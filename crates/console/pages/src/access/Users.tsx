@@ -11,12 +11,14 @@ import {
   FormDialog,
   List,
   Menu,
+  Notice,
   navigate,
   send,
   showDialog,
   TextInput,
   toast,
   ui,
+  useLoad,
   Visible,
   withQuery,
 } from "../kit";
@@ -53,24 +55,39 @@ export function Users() {
   );
 }
 
-function UserMenu({ name }: { name: string }) {
-  const remove = (
-    <ConfirmDialog
-      title={t.deleteUser}
-      name={name}
-      submit={common.delete}
-      onSubmit={() => send("DELETE", withQuery(api`/users`, { name }))}
-    >
-      {t.deleteUserHint}
+/** The warning for a user as which the nodes authenticate. A dialog waits for it. */
+function useNodeWarning(name: string | undefined) {
+  const url = name === undefined ? null : withQuery(api`/users/used-by-nodes`, { name });
+  const { data, isLoading } = useLoad<"yes" | "possibly" | "no_evidence">(url, { refreshMs: 0 });
+  const warning = data && data !== "no_evidence" && (
+    <Notice tone={data === "yes" ? "bad" : "warn"} title={t.usedByNodes[data]}>
+      {t.usedByNodesHint}
+    </Notice>
+  );
+  return { warning, isLoading };
+}
+
+function DeleteDialog({ name }: { name: string }) {
+  const { warning, isLoading } = useNodeWarning(name);
+  const remove = () => send("DELETE", withQuery(api`/users`, { name }));
+  return (
+    <ConfirmDialog title={t.deleteUser} name={name} submit={common.delete} disabled={isLoading} onSubmit={remove}>
+      <div class="stack">
+        {warning}
+        <p>{t.deleteUserHint}</p>
+      </div>
     </ConfirmDialog>
   );
+}
+
+function UserMenu({ name }: { name: string }) {
   return (
     <Menu
       items={[
         { title: t.showRights, onSelect: () => navigate(withQuery(ui`/access/acls`, { search: `User:${name}` })) },
         { title: t.grant, writes: true, onSelect: () => showDialog(<GrantDialog who={`User:${name}`} />) },
         { title: t.changePassword, writes: true, onSelect: () => showDialog(<PasswordDialog existing={name} />) },
-        { title: t.deleteUser, writes: true, isDanger: true, onSelect: () => showDialog(remove) },
+        { title: t.deleteUser, writes: true, isDanger: true, onSelect: () => showDialog(<DeleteDialog name={name} />) },
       ]}
     />
   );
@@ -81,6 +98,7 @@ function PasswordDialog({ existing }: { existing?: string }) {
   const [name, setName] = useState("");
   const [password, setPassword] = useState("");
   const [again, setAgain] = useState("");
+  const { warning, isLoading } = useNodeWarning(existing);
   const isNew = existing === undefined;
   const save = async () => {
     if (password !== again) throw new Error(t.passwordsDiffer);
@@ -91,8 +109,10 @@ function PasswordDialog({ existing }: { existing?: string }) {
     <FormDialog
       title={isNew ? t.createUser : t.passwordOf(existing)}
       submit={isNew ? common.create : common.save}
+      disabled={isLoading}
       onSubmit={save}
     >
+      {warning}
       {isNew && (
         <Field label={common.name}>
           <TextInput value={name} onChange={setName} required />

@@ -26,4 +26,4 @@ function AccessPage({ params }: PageProps) {
 }
 
 addPage("/access/:tab?", AccessPage);
-addSidebarEntry({ title: t.access, icon: "access", path: "/access", order: 80 });
+addSidebarEntry({ title: t.access, icon: "access", path: "/access", group: "cluster", order: 53 });

@@ -24,6 +24,9 @@ export const t = defineTexts(
     showRights: "Show ACLs",
     deleteUser: "Delete user",
     deleteUserHint: "The user can no longer authenticate. Open connections, ACLs and quotas stay.",
+    usedByNodes: { yes: "The nodes authenticate as this user", possibly: "The nodes may authenticate as this user" },
+    usedByNodesHint:
+      "If their user is deleted, or its password differs from the one in their sasl.jaas.config, they cannot reconnect to each other, and replication stops.",
     grant: "Grant access",
     grantButton: "Create ACLs",
     noAuthorizer: "This cluster has no authorizer",
@@ -125,6 +128,9 @@ export const t = defineTexts(
     showRights: "查看 ACL",
     deleteUser: "删除用户",
     deleteUserHint: "该用户将无法再登录。已建立的连接、ACL 和配额会保留。",
+    usedByNodes: { yes: "节点之间使用此用户进行认证", possibly: "节点之间可能使用此用户进行认证" },
+    usedByNodesHint:
+      "如果删除节点的用户，或其密码与节点的 sasl.jaas.config 不一致，节点之间将无法重新连接，副本复制会停止。",
     grant: "授予权限",
     grantButton: "创建 ACL",
     noAuthorizer: "此集群未启用授权器",

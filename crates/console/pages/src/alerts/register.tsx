@@ -2,5 +2,5 @@ import { addPage, addSidebarEntry } from "../kit";
 import { AlertsPage } from "./AlertsPage";
 import { t } from "./texts";
 
-addSidebarEntry({ title: t.title, icon: "alerts", path: "/alerts", order: 70 });
+addSidebarEntry({ title: t.title, icon: "alerts", path: "/alerts", group: "monitoring", order: 42 });
 addPage("/alerts", AlertsPage);

@@ -195,6 +195,10 @@ export interface PartitionFailure {
 export interface TopicRow {
   name: string;
   internal: boolean;
+  /** It belongs to a built-in service or to Connect. `services=false` leaves it out. */
+  service: boolean;
+  /** What keeps its state in the topic, to judge by the name. */
+  owner: "registry" | "remote_log" | `connect_${"configs" | "offsets" | "status"}` | "changelog" | "repartition" | null;
   /** The mirror of which the topic is a copy. */
   mirror: string | null;
   partitions: number;

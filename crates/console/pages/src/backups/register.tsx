@@ -3,4 +3,4 @@ import { BackupsPage } from "./BackupsPage";
 import { t } from "./texts";
 
 addPage("/backups", BackupsPage);
-addSidebarEntry({ title: t.backups, icon: "backups", path: "/backups", order: 97 });
+addSidebarEntry({ title: t.backups, icon: "backups", path: "/backups", group: "cluster", order: 54 });

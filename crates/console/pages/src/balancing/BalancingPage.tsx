@@ -33,7 +33,7 @@ import { type BrokerStatus, MODES, type Mode, type Status, useStatus } from "./a
 import { BrokerNotices, Jobs } from "./Jobs";
 import { BalanceNow, ChangeFactor, RemoveBroker, StartMaintenance } from "./jobDialogs";
 import { AddBroker, ReplaceNode } from "./nodeDialogs";
-import { NoBalancer } from "./parts";
+import { BalancingTabs, NoBalancer } from "./parts";
 import { t } from "./texts";
 
 const PINNED_SHOWN = 20;
@@ -65,6 +65,7 @@ export function BalancingPage() {
   const load = useStatus();
   return (
     <Page title={t.balancing} hint={t.hint}>
+      <BalancingTabs current="balancing" />
       <Loaded load={load}>
         {(status) => (
           <>

@@ -11,11 +11,13 @@ import {
   LinkButton,
   Loaded,
   Notice,
+  Tabs,
   TopicLink,
   ui,
   useLoad,
   Visible,
 } from "../kit";
+import { t as reassignment } from "../reassignment/texts";
 import type { BrokerStatus, Intent, Status } from "./api";
 import { t } from "./texts";
 
@@ -88,4 +90,12 @@ export function WithBalancer({ title, instead, children }: GateProps) {
       <Loaded load={load}>{() => <NoBalancer>{instead}</NoBalancer>}</Loaded>
     </Dialog>
   );
+}
+
+export function BalancingTabs({ current }: { current: "balancing" | "reassignment" }) {
+  const tabs = [
+    { id: "balancing", title: t.balancer, href: ui`/balancing` },
+    { id: "reassignment", title: reassignment.reassignment, href: ui`/reassignment` },
+  ];
+  return <Tabs tabs={tabs} current={current} />;
 }

@@ -3,4 +3,4 @@ import { BalancingPage } from "./BalancingPage";
 import { t } from "./texts";
 
 addPage("/balancing", BalancingPage);
-addSidebarEntry({ title: t.balancing, icon: "balancing", path: "/balancing", order: 85 });
+addSidebarEntry({ title: t.balancing, icon: "balancing", path: "/balancing", group: "cluster", order: 51 });

@@ -5,6 +5,7 @@ import { counted, defineTexts, formatNumber } from "../kit";
 export const t = defineTexts(
   {
     balancing: "Balancing",
+    balancer: "Balancer",
     hint: "Add, remove and maintain brokers, and keep their load even. The controller does each job, so you may close this page.",
     balanceNow: "Balance now",
     balanceHint: "Evens out replicas, bytes and leaders over the brokers and their racks. Clients keep running.",
@@ -136,7 +137,7 @@ export const t = defineTexts(
     noBalancer: "This cluster has no balancer",
     noBalancerReason: "It runs Apache Kafka or an older release of Barnabas, whose controller does no such jobs.",
     openReassignment: "Open Reassignment",
-    balanceInstead: "“Balance now” makes a plan on the page Reassignment instead.",
+    balanceInstead: "“Balance now” makes a plan on the tab Reassignment instead.",
     addInstead: "Start the new broker yourself, and then make a plan that includes it.",
     removeInstead: "Make a plan without that broker, and stop the broker when it is empty.",
     maintenanceInstead:
@@ -146,6 +147,7 @@ export const t = defineTexts(
   },
   {
     balancing: "集群均衡",
+    balancer: "均衡器",
     hint: "添加、移除和维护 Broker，并保持负载均衡。任务由控制器执行，可以随时关闭此页面。",
     balanceNow: "立即均衡",
     balanceHint: "在各 Broker 和机架之间均衡副本、数据量和 Leader。客户端不受影响。",

@@ -7,4 +7,4 @@ import { t } from "./texts";
 
 addPage("/brokers", BrokersPage);
 addPage("/brokers/:broker/:tab?", BrokerPage);
-addSidebarEntry({ title: t.brokers, icon: "brokers", path: "/brokers", order: 20 });
+addSidebarEntry({ title: t.brokers, icon: "brokers", path: "/brokers", group: "cluster", order: 50 });

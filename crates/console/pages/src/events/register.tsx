@@ -2,5 +2,5 @@ import { addPage, addSidebarEntry } from "../kit";
 import { EventsPage } from "./EventsPage";
 import { t } from "./texts";
 
-addSidebarEntry({ title: t.title, icon: "events", path: "/events", order: 65 });
+addSidebarEntry({ title: t.title, icon: "events", path: "/events", group: "monitoring", order: 41 });
 addPage("/events", EventsPage);

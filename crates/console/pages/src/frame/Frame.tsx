@@ -1,6 +1,6 @@
 // What surrounds every page: the sidebar with the cluster switch, and the top bar.
 
-import type { ComponentChildren } from "preact";
+import { type ComponentChildren, Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
 import {
   ActionButton,
@@ -106,13 +106,18 @@ export function ClusterSwitch({ me }: { me: Me }) {
 }
 
 function Navigation({ section }: { section: string }) {
+  const current = sidebarEntries.find(({ path }) => path === section)?.tabOf ?? section;
+  const entries = sidebarEntries.filter(({ tabOf }) => tabOf === undefined);
   return (
     <nav aria-label={t.pages}>
-      {sidebarEntries.map(({ title, icon, path }) => (
-        <a key={path} href={pageAddress(path)} aria-current={path === section ? "page" : undefined}>
-          <Icon name={icon} />
-          {title}
-        </a>
+      {entries.map(({ title, icon, path, group }, index) => (
+        <Fragment key={path}>
+          {group && group !== entries[index - 1]?.group && <small class="muted">{t.groups[group]}</small>}
+          <a href={pageAddress(path)} aria-current={path === current ? "page" : undefined}>
+            <Icon name={icon} />
+            {title}
+          </a>
+        </Fragment>
       ))}
     </nav>
   );

@@ -9,6 +9,7 @@ export const t = defineTexts(
     notConnected: "Not connected",
     menu: "Menu",
     pages: "Pages",
+    groups: { data: "Data", pipelines: "Pipelines", monitoring: "Monitoring", cluster: "Cluster" },
     kinds: {
       page: "Page",
       topic: "Topic",
@@ -51,6 +52,7 @@ export const t = defineTexts(
     notConnected: "未连接",
     menu: "菜单",
     pages: "页面",
+    groups: { data: "数据", pipelines: "数据管道", monitoring: "监控", cluster: "集群" },
     kinds: {
       page: "页面",
       topic: "主题",

@@ -8,6 +8,6 @@ import { t } from "./texts";
 
 addPage("/groups", GroupsPage);
 addPage("/groups/:group/:tab?", GroupPage);
-addSidebarEntry({ title: t.groups, icon: "groups", path: "/groups", order: 40 });
+addSidebarEntry({ title: t.groups, icon: "groups", path: "/groups", group: "data", order: 21 });
 addGroupTab({ id: "offsets", title: t.offsets, order: 10, component: OffsetsTab });
 addGroupTab({ id: "members", title: t.members, order: 20, component: MembersTab });

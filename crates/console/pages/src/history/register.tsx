@@ -2,7 +2,7 @@ import { addPage, addSidebarEntry, addTopicTab, Page } from "../kit";
 import { HistoryChart } from "./HistoryChart";
 import { t } from "./texts";
 
-addSidebarEntry({ title: t.title, icon: "charts", path: "/charts", order: 60 });
+addSidebarEntry({ title: t.title, icon: "charts", path: "/charts", group: "monitoring", order: 40 });
 addPage("/charts", () => (
   <Page title={t.title} hint={t.hint}>
     <HistoryChart kind="cluster" isWhole />

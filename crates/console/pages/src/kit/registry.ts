@@ -13,7 +13,10 @@ interface SidebarEntry {
   icon: IconName;
   /** Such as `/topics`. The entry is marked on all pages below it. */
   path: string;
-  /** Overview 10, Brokers 20, Topics 30, Groups 40, Queues 41, Streams 43, Connectors 45, Schemas 46, Transactions 50, Charts 60, Alerts 70, Access 80, Balancing 85, Reassignment 90, Mirrors 95, Backups 97, Metadata 100. */
+  group?: "data" | "pipelines" | "monitoring" | "cluster";
+  /** The path of the entry that stands for this page in the sidebar. The search still finds the page. */
+  tabOf?: string;
+  /** Each group has ten numbers: data from 20, pipelines from 30, monitoring from 40, cluster from 50. */
   order: number;
 }
 

@@ -88,4 +88,4 @@ function MetadataPage() {
 }
 
 addPage("/metadata", MetadataPage);
-addSidebarEntry({ title: t.metadata, icon: "metadata", path: "/metadata", order: 100 });
+addSidebarEntry({ title: t.metadata, icon: "metadata", path: "/metadata", group: "cluster", order: 55 });

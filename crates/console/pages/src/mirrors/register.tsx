@@ -3,4 +3,4 @@ import { MirrorsPage } from "./MirrorsPage";
 import { t } from "./texts";
 
 addPage("/mirrors", MirrorsPage);
-addSidebarEntry({ title: t.mirrors, icon: "copy", path: "/mirrors", order: 95 });
+addSidebarEntry({ title: t.mirrors, icon: "copy", path: "/mirrors", group: "pipelines", order: 32 });

@@ -31,7 +31,7 @@ import { Health } from "./Health";
 import { t } from "./texts";
 
 export function OverviewPage() {
-  const load = useLoad<Overview>(api`/overview`, { isCached: true, refreshMs: 3000 });
+  const load = useLoad<Overview>(api`/overview?services=false`, { isCached: true, refreshMs: 3000 });
   return (
     <Page title={t.overview}>
       <Loaded load={load}>

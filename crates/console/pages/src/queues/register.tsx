@@ -7,4 +7,4 @@ import { t } from "./texts";
 
 addPage("/queues", QueuesPage);
 addPage("/queues/:group/:tab?", QueuePage);
-addSidebarEntry({ title: t.queues, icon: "queues", path: "/queues", order: 41 });
+addSidebarEntry({ title: t.queues, icon: "queues", path: "/queues", group: "data", order: 22 });

@@ -1,6 +1,8 @@
-// The page Reassignment: the moves that run, and a plan for new ones.
+// The tab Reassignment of the page Balancing: the moves that run, and a plan for new ones.
 
 import type { Elected, Reassignments } from "../api/cluster";
+import { BalancingTabs } from "../balancing/parts";
+import { t as balancing } from "../balancing/texts";
 import { ActionButton, api, formatNumber, Loaded, Page, send, toast, useLoad } from "../kit";
 import { Planner } from "./Planner";
 import { tellFailures } from "./parts";
@@ -21,7 +23,8 @@ export function Reassignment() {
     </ActionButton>
   );
   return (
-    <Page title={t.reassignment} hint={t.hint} actions={elect}>
+    <Page title={balancing.balancing} hint={t.hint} actions={elect}>
+      <BalancingTabs current="reassignment" />
       <Loaded load={load}>
         {(state) => (
           <>

@@ -3,4 +3,4 @@ import { Reassignment } from "./Reassignment";
 import { t } from "./texts";
 
 addPage("/reassignment", Reassignment);
-addSidebarEntry({ title: t.reassignment, icon: "reassignment", path: "/reassignment", order: 90 });
+addSidebarEntry({ title: t.reassignment, icon: "reassignment", path: "/reassignment", tabOf: "/balancing", order: 52 });

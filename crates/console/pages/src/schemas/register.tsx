@@ -8,4 +8,4 @@ import { t } from "./texts";
 addPage("/schemas", SubjectsPage);
 addPage("/schemas/:subject/:tab?", SubjectPage);
 addPage("/schema-ids/:id", SchemaIdPage);
-addSidebarEntry({ title: t.schemas, icon: "schemas", path: "/schemas", order: 46 });
+addSidebarEntry({ title: t.schemas, icon: "schemas", path: "/schemas", group: "data", order: 23 });

@@ -7,4 +7,4 @@ import { t } from "./texts";
 
 addPage("/streams", ApplicationsPage);
 addPage("/streams/:application/:tab?", ApplicationPage);
-addSidebarEntry({ title: t.streams, icon: "streams", path: "/streams", order: 43 });
+addSidebarEntry({ title: t.streams, icon: "streams", path: "/streams", group: "pipelines", order: 31 });

@@ -25,7 +25,7 @@ import {
 import { topicTabs } from "../kit/registry";
 import { topicActions } from "./actions";
 import { TopicBadges } from "./columns";
-import { OwnerNotice, ownerByName } from "./owners";
+import { OwnerNotice } from "./owners";
 import { t } from "./texts";
 
 export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
@@ -34,7 +34,6 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
   const offered = topicTabs.filter(({ id }) => !(isCopy && id === "produce"));
   const current = offered.find(({ id }) => id === tab) ?? offered[0];
   const tabs = offered.map(({ id, title }) => ({ id, title, href: ui`/topics/${name}/${id}` }));
-  const owner = ownerByName(name);
   const badges = load.data && (
     <>
       <TopicBadges topic={load.data} />
@@ -56,7 +55,7 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
                 {t.copyHint}
               </Notice>
             )}
-            {owner && <OwnerNotice owner={owner} tone="info" />}
+            {topic.owner && <OwnerNotice owner={topic.owner} tone="info" />}
             {topic.remote_failure !== null && (
               <Notice tone="warn" title={t.storeFailsTitle}>
                 <Visible text={topic.remote_failure} />

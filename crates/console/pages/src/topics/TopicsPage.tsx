@@ -18,7 +18,7 @@ export function TopicsPage() {
   return (
     <Page title={common.topics} hint={t.hint} actions={<CreateTopicButton />}>
       <List
-        url={withQuery(api`/topics`, { internal: showsInternal || null })}
+        url={withQuery(api`/topics`, { internal: showsInternal || null, services: showsInternal })}
         isCached
         columns={columns}
         rowKey={(topic) => topic.name}

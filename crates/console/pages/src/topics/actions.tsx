@@ -31,8 +31,8 @@ export function topicActions(topic: TopicRow): MenuItem[] {
     { title: balancing.changeFactor, onSelect: () => showDialog(<ChangeFactor topic={topic} />) },
     { title: t.addPartitions, onSelect: () => showDialog(<AddPartitions topic={topic} />) },
     { title: t.clone, onSelect: () => showDialog(<CloneTopic topic={topic} />) },
-    { title: t.empty, isDanger: true, onSelect: () => showDialog(<EmptyTopic name={topic.name} />) },
-    { title: common.delete, isDanger: true, onSelect: () => showDialog(<DeleteTopic name={topic.name} />) },
+    { title: t.empty, isDanger: true, onSelect: () => showDialog(<EmptyTopic topic={topic} />) },
+    { title: common.delete, isDanger: true, onSelect: () => showDialog(<DeleteTopic topic={topic} />) },
   ];
   // The other actions would destroy the offsets of groups or the state of transactions.
   const offered = topic.internal ? items.slice(0, 2) : items;
@@ -42,7 +42,7 @@ export function topicActions(topic: TopicRow): MenuItem[] {
 
 function AddPartitions({ topic }: { topic: TopicRow }) {
   const [count, setCount] = useState<number | null>(topic.partitions + 1);
-  const { owner } = useOwner(topic.name);
+  const { owner } = useOwner(topic);
   const add = async () => {
     await send("PATCH", v3`/topics/${topic.name}`, { partitions_count: count });
     toast(t.added(count ?? 0));
@@ -65,7 +65,7 @@ function AddPartitions({ topic }: { topic: TopicRow }) {
 
 interface DestroyProps {
   title: string;
-  topic: string;
+  topic: TopicRow;
   warning: string;
   onSubmit: () => Promise<void>;
 }
@@ -76,7 +76,7 @@ function Destroy({ title, topic, warning, onSubmit }: DestroyProps) {
   const [isAccepted, setAccepted] = useState(false);
   const isAllowed = isKnown && (owner === undefined || isAccepted);
   return (
-    <ConfirmDialog title={title} name={topic} submit={title} disabled={!isAllowed} onSubmit={onSubmit}>
+    <ConfirmDialog title={title} name={topic.name} submit={title} disabled={!isAllowed} onSubmit={onSubmit}>
       <div class="stack">
         {owner && <OwnerNotice owner={owner} tone="bad" />}
         <p>{warning}</p>
@@ -86,20 +86,20 @@ function Destroy({ title, topic, warning, onSubmit }: DestroyProps) {
   );
 }
 
-function EmptyTopic({ name }: { name: string }) {
+function EmptyTopic({ topic }: { topic: TopicRow }) {
   const empty = async () => {
-    const { records, failed } = await send<Emptied>("POST", api`/topics/${name}/empty`, {});
+    const { records, failed } = await send<Emptied>("POST", api`/topics/${topic.name}/empty`, {});
     if (failed[0]) throw new Error(t.notEmptied(failed.length, failed[0].message));
     toast(t.emptied(records));
   };
-  return <Destroy title={t.emptyTopic} topic={name} warning={t.emptyWarning} onSubmit={empty} />;
+  return <Destroy title={t.emptyTopic} topic={topic} warning={t.emptyWarning} onSubmit={empty} />;
 }
 
-function DeleteTopic({ name }: { name: string }) {
+function DeleteTopic({ topic }: { topic: TopicRow }) {
   const remove = async () => {
-    await send("DELETE", v3`/topics/${name}`);
-    toast(t.deleted(name));
+    await send("DELETE", v3`/topics/${topic.name}`);
+    toast(t.deleted(topic.name));
     if (location.pathname !== "/ui/topics") navigate(ui`/topics`);
   };
-  return <Destroy title={t.deleteTopic} topic={name} warning={t.deleteWarning} onSubmit={remove} />;
+  return <Destroy title={t.deleteTopic} topic={topic} warning={t.deleteWarning} onSubmit={remove} />;
 }

@@ -8,7 +8,7 @@ export function TopicBadges({ topic }: { topic: TopicRow }) {
   const { internal, mirror, offline_partitions, under_replicated_partitions, remote_failure } = topic;
   return (
     <>
-      {internal && <Badge>{t.internal}</Badge>}
+      {(internal || topic.service) && <Badge>{t.internal}</Badge>}
       {mirror !== null && (
         <Badge tone="info" title={t.copyOf(mirror)}>
           {t.copy}

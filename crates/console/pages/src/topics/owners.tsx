@@ -1,38 +1,23 @@
-// The topics in which a service keeps its state. To a broker they are ordinary topics, so only their names and their
-// records give them away.
+// The topics in which a service keeps its state. The server recognizes their names, and this file their records.
 
 import { useEffect, useState } from "preact/hooks";
-import type { Topic } from "../api/cluster";
+import type { Topic, TopicRow } from "../api/cluster";
 import { api, get, Notice } from "../kit";
 import { type Message, sampleOf } from "../messages/api";
 import { t } from "./texts";
 
 type Owner = keyof typeof t.owners;
 
-const BY_NAME: [RegExp, Owner][] = [
-  [/^_schemas$/, "registry"],
-  [/^__remote_log_metadata$/, "remoteLog"],
-  [/connect.*[-_.]configs?$|^mm2-configs\..*\.internal$/, "connectConfigs"],
-  [/connect.*[-_.]offsets?$|^mm2-offsets\..*\.internal$/, "connectOffsets"],
-  [/connect.*[-_.]status(es)?$|^mm2-status\..*\.internal$/, "connectStatus"],
-  [/.-changelog$/, "changelog"],
-  [/.-repartition$/, "repartition"],
-];
-
 const BY_KEY: [RegExp, Owner][] = [
   [/^\{.*"keytype": ?"(SCHEMA|CONFIG|MODE|NOOP|DELETE_SUBJECT|CLEAR_SUBJECT)"/, "registry"],
-  [/^(session-key$|target-state-|tasks-fencing-)/, "connectConfigs"],
-  [/^status-(connector|task|topic)-/, "connectStatus"],
-  [/^\["[^"]+",\{.*\}\]$/, "connectOffsets"],
+  [/^(session-key$|target-state-|tasks-fencing-)/, "connect_configs"],
+  [/^status-(connector|task|topic)-/, "connect_status"],
+  [/^\["[^"]+",\{.*\}\]$/, "connect_offsets"],
 ];
-
-export function ownerByName(topic: string): Owner | undefined {
-  return BY_NAME.find(([pattern]) => pattern.test(topic))?.[1];
-}
 
 function ownerByRecord({ key, value }: Message): Owner | undefined {
   const text = value?.text ?? "";
-  if (key?.text.startsWith("connector-") && text.startsWith('{"properties"')) return "connectConfigs";
+  if (key?.text.startsWith("connector-") && text.startsWith('{"properties"')) return "connect_configs";
   if (/^\{\s*"source"\s*:[^}]*\},\s*"position"\s*:/.test(text)) return "history";
   return BY_KEY.find(([pattern]) => pattern.test(key?.text ?? ""))?.[1];
 }
@@ -44,9 +29,12 @@ async function ownerOf(name: string, signal: AbortSignal): Promise<Owner | undef
 }
 
 /** `isKnown` is false while the topic's records are being read. */
-export function useOwner(topic: string): { owner?: Owner; isKnown: boolean } {
-  const named = ownerByName(topic);
-  const [found, setFound] = useState({ owner: named, isKnown: named !== undefined });
+export function useOwner({ name: topic, owner }: TopicRow): { owner?: Owner; isKnown: boolean } {
+  const named = owner ?? undefined;
+  const [found, setFound] = useState<{ owner?: Owner; isKnown: boolean }>({
+    owner: named,
+    isKnown: named !== undefined,
+  });
   useEffect(() => {
     if (named) return;
     // A topic whose leader is gone must still be deletable.

@@ -9,7 +9,7 @@ import { t } from "./texts";
 
 addPage("/topics", TopicsPage);
 addPage("/topics/:topic/:tab?", TopicPage);
-addSidebarEntry({ title: common.topics, icon: "topics", path: "/topics", order: 30 });
+addSidebarEntry({ title: common.topics, icon: "topics", path: "/topics", group: "data", order: 20 });
 addTopicTab({ id: "partitions", title: common.partitions, order: 30, component: PartitionsTab });
 addTopicTab({ id: "groups", title: t.groups, order: 40, component: GroupsTab });
 addTopicTab({

@@ -5,4 +5,4 @@ import { TransactionsPage } from "./TransactionsPage";
 import { t } from "./texts";
 
 addPage("/transactions/:tab?", TransactionsPage);
-addSidebarEntry({ title: t.transactions, icon: "transactions", path: "/transactions", order: 50 });
+addSidebarEntry({ title: t.transactions, icon: "transactions", path: "/transactions", group: "data", order: 24 });

@@ -21,6 +21,14 @@ async function deleteTopicsOfServices(cluster, user) {
   }
 }
 
+async function hideTopicsOfServices(cluster, user) {
+  await cluster.createTopic("barnabas-connect-status", "--partitions 1");
+  await user.go("/topics?internal=true");
+  await user.row("barnabas-connect-status", "Internal").waitFor();
+  await user.main.getByLabel("Show internal topics").uncheck();
+  await user.row("barnabas-connect-status").waitFor({ state: "detached" });
+}
+
 export default async function ({ cluster, visit }) {
   const described = (topic, pattern) =>
     until(`${pattern} in ${topic}`, async () =>
@@ -96,6 +104,7 @@ export default async function ({ cluster, visit }) {
   const offsets = (time) => cluster.tool(`kafka-get-offsets --topic invoices --time ${time}`);
   assert.equal(await offsets("earliest"), await offsets("latest"));
 
+  await hideTopicsOfServices(cluster, user);
   await deleteTopicsOfServices(cluster, user);
   await user.go("/topics/invoices-copy");
   await user.see("Not found");

@@ -8,6 +8,9 @@ export default async function ({ cluster, visit }) {
   await cluster.tool("kafka-producer-perf-test --topic archive --num-records 200 --record-size 1000 --throughput -1");
   const user = await visit();
   await user.go("/reassignment");
+  assert.equal(await user.page.locator(".sidebar [aria-current]").innerText(), "Balancing");
+  await user.tab("Balancer");
+  await user.tab("Reassignment");
   await user.see("No partition is moving.");
   await user.fill("Topics", "archive");
   await user.main.getByLabel("Broker 1").uncheck();

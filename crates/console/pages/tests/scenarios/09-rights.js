@@ -62,7 +62,7 @@ export default async function ({ cluster, visit }) {
   await ann.press("Create topic");
   await ann.fill("Name", "mine");
   await ann.press("Create");
-  await ann.see("You lack the right to do this", ann.dialog);
+  await ann.see(/--operation Create --topic mine/, ann.dialog);
   await ann.press("Cancel");
   await ann.visitEveryPage();
   await ann.go("/topics/salaries");
@@ -77,7 +77,7 @@ export default async function ({ cluster, visit }) {
   await ann.press("Delete");
   await ann.dialog.getByRole("textbox").fill("salaries");
   await ann.press("Delete topic");
-  await ann.see("You lack the right to do this", ann.dialog);
+  await ann.see(/--operation Delete --topic salaries/, ann.dialog);
   await ann.press("Cancel");
   await switchClusters(ann);
   await ann.reloading(() => ann.press("Log out"));

@@ -4,6 +4,7 @@ import { until } from "../processes.js";
 
 export default async function ({ cluster, visit }) {
   const told = (line, pattern) => until(`${pattern} from ${line}`, async () => pattern.test(await cluster.tool(line)));
+  await cluster.tool("kafka-configs --alter --user barnabas-node --add-config SCRAM-SHA-256=[password=a]");
   const user = await visit();
   await user.go("/access");
   await user.press("Create user");
@@ -14,6 +15,14 @@ export default async function ({ cluster, visit }) {
   await user.row("carol").waitFor();
   await told("kafka-configs --describe --entity-type users", /carol.*SCRAM/);
   await user.look("access-users");
+
+  for (const action of ["Change password", "Delete user"]) {
+    await user.press("Actions", user.row("barnabas-node"));
+    await user.press(action);
+    await user.see("The nodes authenticate as this user", user.dialog);
+    await user.look("access-node-user");
+    await user.press("Cancel");
+  }
 
   await user.press("Actions", user.row("carol"));
   await user.press("Grant access");
