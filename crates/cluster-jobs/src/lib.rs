@@ -12,6 +12,7 @@ pub mod hanging;
 mod input;
 mod job;
 mod mover;
+pub mod permissions;
 mod preview;
 pub mod quotas;
 mod read;

@@ -50,7 +50,7 @@ async fn event_rows(
 ) -> Result<Answer<EventRow>, ApiError> {
     // The texts name topics, as the metrics do, which need the same permission.
     if !access.may(AclOperation::Describe).await? {
-        return Err(ApiError::forbidden("This needs the permission Describe on the cluster."));
+        return Err(crate::rights::lacks_on_cluster("Describe"));
     }
     let node = gateway.shared::<OnceLock<NodeEvents>>();
     let mut rows = Vec::new();

@@ -42,5 +42,8 @@ pub fn routes() -> Routes {
         setup::routes(),
         tree::routes(),
     ];
-    areas.into_iter().fold(Routes::new(), Routes::merge)
+    areas
+        .into_iter()
+        .fold(Routes::new(), Routes::merge)
+        .layer(axum::middleware::from_fn(rights::explain_denial))
 }

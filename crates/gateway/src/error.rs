@@ -1,8 +1,8 @@
 //! The error of a request, with the body and the codes of Confluent's REST Proxy.
 
-use axum::Json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Json};
 use client::{Error, ErrorCode};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -16,6 +16,9 @@ pub struct ApiError {
     #[serde(rename = "error_code")]
     pub code: i32,
     pub message: String,
+    /// The broker's error, if that is the cause.
+    #[serde(skip)]
+    pub cause: Option<ErrorCode>,
 }
 
 impl ApiError {
@@ -27,6 +30,7 @@ impl ApiError {
             status: status.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             code,
             message: message.into(),
+            cause: None,
         }
     }
 
@@ -64,10 +68,10 @@ impl ApiError {
             ThrottlingQuotaExceeded => 42901,
             BrokerNotAvailable => 50302,
             UnknownServerError => 50002,
-            code if code.is_retriable() => return ApiError::new(50003, message),
+            code if code.is_retriable() => 50003,
             _ => 40002,
         };
-        ApiError::new(number, message)
+        ApiError { cause: Some(code), ..ApiError::new(number, message) }
     }
 }
 
@@ -94,6 +98,7 @@ impl std::error::Error for ApiError {}
 
 impl IntoResponse for ApiError {
     fn into_response(self) -> Response {
-        (self.status, Json(self)).into_response()
+        // The extension lets a layer that knows the request add to the message.
+        (self.status, Extension(self.clone()), Json(self)).into_response()
     }
 }

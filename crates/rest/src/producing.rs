@@ -7,6 +7,7 @@ use std::time::Duration;
 use client::messages::DescribeConfigsRequest;
 use client::messages::describe_configs_request::DescribeConfigsResource;
 use client::{Cluster, Error, ErrorCode, Producer, ProducerConfig, ProducerRecord, RecordMetadata};
+use cluster_jobs::permissions::Needs;
 use gateway::{Access, ApiError};
 use tokio::sync::{Notify, OnceCell};
 use tokio::time::{Instant, sleep};
@@ -106,7 +107,8 @@ impl LoginProducer {
             }
             if !code.is_retriable() || may_appear == Some(false) || Instant::now() >= deadline {
                 self.cluster.forget(topic);
-                return Err(lookup::topic_error(topic, code));
+                let error = lookup::topic_error(topic, code);
+                return Err(ApiError { message: Needs::of_producer().explain(code, error.message), ..error });
             }
             sleep(CREATION_BACKOFF).await;
         }
@@ -164,6 +166,11 @@ struct State {
 
 impl Deliveries {
     fn set(&self, index: usize, outcome: Outcome) {
+        // The errors of records are in the body of a response, where no layer can add the missing permission.
+        let outcome = outcome.map_err(|error| match error.code() {
+            Some(code) => Error::Broker(code, Some(Needs::of_producer().explain(code, error.to_string()))),
+            None => error,
+        });
         let mut state = lock(&self.0.0);
         if let Some(slot @ None) = state.outcomes.get_mut(index) {
             *slot = Some(outcome);

@@ -77,6 +77,7 @@ pub async fn offsets(
 
 /// An error as Java's `toString` shows it: the exception's name, then its message.
 pub fn java_text(error: &Error) -> String {
+    crate::own_command::note_denial(error);
     let name = match error {
         Error::Broker(code, _) => exception(*code),
         Error::TimedOut(_) | Error::Disconnected(_) => exception(ErrorCode::RequestTimedOut),

@@ -42,6 +42,7 @@ const WARN_INTERVAL_MS: i64 = 5000;
 
 /// The exception class that Kafka's client would throw.
 pub fn class(error: &Error) -> String {
+    crate::own_command::note_denial(error);
     match error {
         Error::Broker(code, _) => exception(*code),
         Error::TimedOut(_) => "org.apache.kafka.common.errors.TimeoutException".to_owned(),

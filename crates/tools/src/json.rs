@@ -15,7 +15,8 @@ use crate::{ToolExit, connecting, consumer_groups, groups, metadata_quorum, reas
 /// Runs a tool with JSON output (`--json`). `calls` use the syntax of the corresponding Kafka tool. The results of
 /// several are arrays, which are joined.
 pub fn main(tool: &str, calls: &[Vec<String>]) -> ExitCode {
-    match calls.iter().map(|arguments| run(tool, arguments)).collect::<Result<Vec<Value>, _>>() {
+    let outcomes = calls.iter().map(|arguments| run(tool, arguments).map_err(|stop| (stop, arguments)));
+    match outcomes.collect::<Result<Vec<Value>, _>>() {
         Ok(mut values) => {
             let value = match values.len() {
                 1 => values.remove(0),
@@ -24,11 +25,12 @@ pub fn main(tool: &str, calls: &[Vec<String>]) -> ExitCode {
             say!("{value:#}");
             ExitCode::SUCCESS
         }
-        Err(ToolExit::Error(text) | ToolExit::Usage(text)) => {
+        Err((ToolExit::Error(text) | ToolExit::Usage(text), arguments)) => {
             eprintln!("{}", text.trim());
+            crate::own_command::explain_denial(tool, arguments);
             ExitCode::FAILURE
         }
-        Err(ToolExit::Code(code)) => ExitCode::from(code),
+        Err((ToolExit::Code(code), _)) => ExitCode::from(code),
     }
 }
 
@@ -48,7 +50,10 @@ fn run(tool: &str, arguments: &[String]) -> Result<Value, ToolExit> {
         match (tool, parsed.has("describe")) {
             ("reassign-partitions", _) => list_reassignments(&admin, &parsed).await,
             ("topics", false) => list_topics(&admin, &parsed).await,
-            ("topics", true) => describe_topics(&admin, &parsed).await,
+            ("topics", true) => {
+                topics::refuse_hidden(&admin, &parsed).await?;
+                describe_topics(&admin, &parsed).await
+            }
             ("groups", _) => list_groups(&admin, &parsed).await,
             _ => describe_groups(&admin, &parsed).await,
         }

@@ -178,6 +178,7 @@ async fn elect(
     answer.map_err(|error| match error {
         Error::TimedOut(_) => ToolExit::error("Timeout waiting for election results"),
         error if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
+            crate::own_command::note_denial(&error);
             ToolExit::error("Not authorized to perform leader election")
         }
         error => ToolExit::error(java_text(&error)),

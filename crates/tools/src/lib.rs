@@ -221,7 +221,7 @@ pub fn run(called: &str, arguments: Vec<OsString>) -> Option<ExitCode> {
         return Some(ExitCode::FAILURE);
     }
     let code = match profile_flag::apply(name, arguments) {
-        Ok(arguments) => find(name)?(arguments),
+        Ok(arguments) => own_command::call(name, &arguments)?,
         Err(text) => ToolExit::Error(text).report(String::new),
     };
     // Under Kafka's name, a tool has Kafka's exit code, which is 0 after some failures.

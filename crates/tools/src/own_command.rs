@@ -1,9 +1,17 @@
 //! What a command adds to standard error when it is not called by Kafka's name. `kafka-*` keeps Kafka's output.
 
+use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+use client::{Error, ErrorCode};
+use cluster_jobs::permissions::{Needs, Resource};
+
+use crate::{flags, tool_exit};
 
 /// A global flag is enough, because a process runs only one tool.
 static IS_OWN: AtomicBool = AtomicBool::new(false);
+static LAST_DENIAL: Mutex<Option<(ErrorCode, String)>> = Mutex::new(None);
 
 pub fn set(is_own: bool) {
     IS_OWN.store(is_own, Ordering::Relaxed);
@@ -19,4 +27,51 @@ pub fn warn(warning: Option<String>) {
     {
         eprintln!("WARN {warning}");
     }
+}
+
+/// Called where an error becomes text.
+pub fn note_denial(error: &Error) {
+    if let Some(code) = error.code().filter(|code| Resource::denied_by(*code).is_some()) {
+        *LAST_DENIAL.lock().unwrap_or_else(PoisonError::into_inner) = Some((code, error.to_string()));
+    }
+}
+
+/// Runs a tool. `None` if there is no such tool.
+pub fn call(tool: &str, arguments: &[String]) -> Option<ExitCode> {
+    let code = crate::find(tool)?(arguments.to_vec());
+    if code != ExitCode::SUCCESS || tool_exit::has_failed() {
+        explain_denial(tool, arguments);
+    }
+    Some(code)
+}
+
+/// Names the missing permission, if a failed tool was denied something.
+pub fn explain_denial(tool: &str, arguments: &[String]) {
+    let Some((code, message)) = LAST_DENIAL.lock().unwrap_or_else(PoisonError::into_inner).take() else {
+        return;
+    };
+    let Some(mut needs) = Needs::of_command(tool, arguments) else { return };
+    // Of several names, any one may be the denied one.
+    let only = |flag: &str| {
+        let count = arguments.iter().filter(|word| word.split('=').next() == Some(flag)).count();
+        if count == 1 { flags::value_of(arguments, flag) } else { None }
+    };
+    let topic = only("--topic").or(only("--entity-name")).map(|name| name.replace("\\.", "."));
+    needs.topic = topic.as_deref();
+    needs.group = only("--group").or(only("--entity-name"));
+    needs.transactional_id = only("--transactional-id").or(only("--transactionalId"));
+    if is_running()
+        && let Some(hint) = needs.hint(code, &message)
+    {
+        eprintln!("{hint}");
+    }
+}
+
+/// Adds the missing permission to the error of a step that does the job of another tool.
+pub fn explained(error: Error, tool: &str, flag: &str, topic: Option<&str>) -> Error {
+    let (Some(code), Some(mut needs)) = (error.code(), Needs::of_command(tool, &[flag.to_owned()])) else {
+        return error;
+    };
+    needs.topic = topic;
+    Error::Broker(code, Some(needs.explain(code, error.to_string())))
 }

@@ -79,7 +79,7 @@ impl Form {
         }
         let mut code = ExitCode::SUCCESS;
         for call in calls {
-            let own = crate::find(self.tool)?(call);
+            let own = crate::own_command::call(self.tool, &call)?;
             if own != ExitCode::SUCCESS {
                 code = own;
             }

@@ -73,6 +73,7 @@ const HINT: &str = "Without a majority of the controllers, brokers cannot serve 
 
 impl From<client::Error> for ToolExit {
     fn from(error: client::Error) -> ToolExit {
+        crate::own_command::note_denial(&error);
         match error {
             client::Error::TimedOut(text) => ToolExit::Error(format!("{text}\n{HINT}")),
             error => ToolExit::Error(error.to_string()),

@@ -163,6 +163,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
             "schemas",
             "barnabas-http",
             "client",
+            "cluster-jobs",
             "gateway",
             "barnabas-schema-client",
         ],

@@ -26,7 +26,7 @@ pub async fn acls(admin: &Admin) -> Result<Option<Vec<AclRow>>, ApiError> {
     let acls = match admin.acls(&AclFilter::default()).await {
         Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(None),
         Err(error) if error.code() == Some(ErrorCode::ClusterAuthorizationFailed) => {
-            return Err(ApiError::forbidden("You need the right Describe on the cluster."));
+            return Err(crate::rights::lacks_on_cluster("Describe"));
         }
         acls => acls?,
     };

@@ -29,7 +29,7 @@ async fn configured(
     needed: AclOperation,
 ) -> Result<Option<InForce>, ApiError> {
     if !access.may(needed).await? {
-        return Err(ApiError::forbidden(format!("This needs the permission {needed} on the cluster.")));
+        return Err(crate::rights::lacks_on_cluster(&format!("{needed:?}")));
     }
     let Some(current) = gateway.shared::<Watched>().alerts.get().cloned() else { return Ok(None) };
     let in_force = tokio::task::spawn_blocking(move || current.refresh()).await;

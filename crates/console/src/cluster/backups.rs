@@ -66,7 +66,7 @@ pub struct Backups {
 pub async fn backups(access: Access) -> Result<Json<Backups>, ApiError> {
     let brokers = Brokers::read(&access.cluster).await?;
     if !brokers.may_describe {
-        return Err(ApiError::forbidden("This needs the permission Describe on the cluster."));
+        return Err(crate::rights::lacks_on_cluster("Describe"));
     }
     let online = brokers.online();
     let outcomes = join_all(online.iter().map(|broker| of_broker(&access.cluster, *broker))).await;

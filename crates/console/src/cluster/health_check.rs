@@ -77,7 +77,7 @@ async fn problems(access: &Access) -> Result<Vec<Problem>, ApiError> {
     };
     let refusal = observation.quorum_error.as_ref().and_then(client::Error::code);
     if refusal == Some(client::ErrorCode::ClusterAuthorizationFailed) {
-        return Err(ApiError::forbidden("This needs the permission Describe on the cluster."));
+        return Err(crate::rights::lacks_on_cluster("Describe"));
     }
     Ok(observation.facts.problems())
 }

@@ -8,6 +8,7 @@ use client::messages::delete_records_request::{DeleteRecordsPartition, DeleteRec
 use client::messages::elect_leaders_request::TopicPartitions;
 use client::messages::{DeleteRecordsRequest, ElectLeadersRequest};
 use client::{Cluster, Error, ErrorCode};
+use cluster_jobs::permissions::Resource;
 use gateway::{Access, ApiError, Body};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -94,7 +95,14 @@ pub async fn clone_topic(
             .map(|one| CreatableTopicConfig { name: one.name, value: one.value })
             .collect(),
     };
-    access.admin().create_topics(vec![topic]).await?.into_iter().try_for_each(|(_, outcome)| outcome)?;
+    for (name, outcome) in access.admin().create_topics(vec![topic]).await? {
+        outcome.map_err(|error| match error.code() {
+            Some(ErrorCode::TopicAuthorizationFailed) => {
+                ApiError::forbidden(Resource::Topic.needs(&["Create"], Some(&name)))
+            }
+            _ => error.into(),
+        })?;
+    }
     topics::await_spreading(&access.cluster, &request.name).await?;
     watch::changed(&access);
     Ok((StatusCode::CREATED, Json(Cloned { name: request.name })))

@@ -105,7 +105,7 @@ async fn columns(access: &Access, query: &HistoryQuery) -> Result<Vec<(&'static 
             Ok(vec![("lag", Series::Group(group).key(), 1)])
         }
         (None, None) if !access.may(AclOperation::Describe).await? => {
-            Err(ApiError::forbidden("The cluster's charts need the permission to describe the cluster."))
+            Err(crate::rights::lacks_on_cluster("Describe"))
         }
         (None, None) => {
             if let Some(broker) = query.broker {

@@ -7,13 +7,13 @@ use axum::Json;
 use axum::http::StatusCode;
 use axum::http::header::LOCATION;
 use axum::response::{IntoResponse, Response};
-use client::Error;
 use client::messages::CreateTopicsRequest;
 use client::messages::create_partitions_request::CreatePartitionsTopic;
 use client::messages::create_topics_request::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig,
 };
 use client::messages::metadata_response::MetadataResponseTopic;
+use client::{Error, ErrorCode};
 use gateway::quoted::Quoted;
 use gateway::{ApiError, Body, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
@@ -118,6 +118,9 @@ async fn create_topic(call: Call, Body(wanted): Body<CreateTopicRequestData>) ->
     let request = CreateTopicsRequest { topics: vec![creatable(wanted)], timeout_ms: 30_000, validate_only };
     let created = call.access.admin().call(&request).await?.topics.pop();
     let created = created.ok_or_else(|| Error::Malformed("CreateTopics has no result".to_owned()))?;
+    if created.error_code == ErrorCode::TopicAuthorizationFailed.code() {
+        return Err(lookup::topic_error(&name, ErrorCode::TopicAuthorizationFailed));
+    }
     Error::check(created.error_code, created.error_message.as_ref())?;
     // The counts are -1 for a caller who may not read configs.
     let mut topic = TopicData {

@@ -144,7 +144,7 @@ pub async fn check_right(admin: &Admin) -> Result<(), ToolExit> {
     let operations = admin.call(&request).await?.cluster_authorized_operations;
     // A negative value means that the broker does not tell.
     if operations >= 0 && operations & (1 << AclOperation::Alter as i8) == 0 {
-        return Err(ToolExit::error("this change needs Alter on the cluster"));
+        return Err(ToolExit::error(cluster_jobs::permissions::Resource::Cluster.needs(&["Alter"], None)));
     }
     Ok(())
 }

@@ -11,6 +11,7 @@ use super::plan::Change;
 use super::resource::{Id, Resource, Resources};
 use super::yaml::Node;
 use crate::configs::quotas::{CLIENT_QUOTAS, IP_QUOTAS};
+use crate::own_command::explained;
 use crate::units;
 
 /// The names by their keys in a file.
@@ -63,7 +64,7 @@ pub fn export(entity: &Entity, resource: &Resource) -> Value {
 
 pub async fn read(admin: &Admin) -> Result<Resources, Error> {
     let mut found = Resources::new();
-    for entry in quotas::all(admin).await? {
+    for entry in quotas::all(admin).await.map_err(|error| explained(error, "configs", "--describe", None))? {
         let mut entity = Entity::new();
         for (key, entity_type) in TYPES {
             let part = entry.entity.iter().find(|part| part.entity_type == entity_type);
@@ -88,5 +89,7 @@ pub async fn write(
     }
     let limits =
         change.fields().map(|(key, limit)| (key, limit.and_then(|limit| limit.parse().ok()))).collect();
-    quotas::alter(admin, parts, limits, validate_only).await
+    quotas::alter(admin, parts, limits, validate_only)
+        .await
+        .map_err(|error| explained(error, "configs", "--alter", None))
 }

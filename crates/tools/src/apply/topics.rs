@@ -187,9 +187,10 @@ pub async fn write(admin: &Admin, name: &str, change: &Change, validate_only: bo
 
 async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), Error> {
     let configs = change.fields().filter(|(key, _)| !COUNTS.contains(key));
+    let denial = |tool, flag| move |error| crate::own_command::explained(error, tool, flag, Some(name));
     let partitions = count(&change.new, PARTITIONS).unwrap_or(-1);
     if change.action == Action::Delete {
-        return admin.delete_topics(&[name.to_owned()]).await;
+        return admin.delete_topics(&[name.to_owned()]).await.map_err(denial("topics", "--delete"));
     }
     if change.action == Action::Create {
         let topics = vec![CreatableTopic {
@@ -208,7 +209,9 @@ async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -
             .topics
             .iter()
             .filter(|topic| ErrorCode::from(topic.error_code) != ErrorCode::TopicAlreadyExists);
-        return results.try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()));
+        return results
+            .try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()))
+            .map_err(denial("topics", "--create"));
     }
     // The configs come first, because more partitions cannot be undone.
     let configs: Vec<_> = configs
@@ -217,7 +220,7 @@ async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -
     let topic = ConfigResource::Topic(name.to_owned());
     match validate_only {
         _ if configs.is_empty() => {}
-        true => admin.validate_configs(&topic, &configs).await?,
+        true => admin.validate_configs(&topic, &configs).await.map_err(denial("configs", "--alter"))?,
         false => admin.alter_configs(&topic, &configs).await?,
     }
     if count(&change.old, PARTITIONS) == Some(partitions) {
@@ -226,5 +229,9 @@ async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -
     let topics = vec![CreatePartitionsTopic { name: name.into(), count: partitions, assignments: None }];
     let response =
         admin.call(&CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only }).await?;
-    response.results.iter().try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()))
+    response
+        .results
+        .iter()
+        .try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()))
+        .map_err(denial("topics", "--alter"))
 }

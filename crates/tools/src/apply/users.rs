@@ -40,7 +40,8 @@ fn with_password(mechanisms: Vec<&str>, password: &str) -> Resource {
 
 pub async fn read(admin: &Admin) -> Result<Resources, Error> {
     let mut found = Resources::new();
-    for (name, infos) in users::describe(admin, None).await? {
+    let denial = |error| crate::own_command::explained(error, "scram-users", "--list", None);
+    for (name, infos) in users::describe(admin, None).await.map_err(denial)? {
         let mechanisms = infos.iter().map(|info| mechanism_name(info.mechanism)).collect();
         found.insert(Id::User(name), with_password(mechanisms, HIDDEN));
     }

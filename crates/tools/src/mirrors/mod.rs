@@ -226,6 +226,9 @@ fn chosen_topics(
 
 impl From<mirror::Error> for ToolExit {
     fn from(error: mirror::Error) -> ToolExit {
+        if let mirror::Error::Destination(error) = &error {
+            crate::own_command::note_denial(error);
+        }
         ToolExit::error(error.to_string())
     }
 }

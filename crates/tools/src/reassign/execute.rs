@@ -92,6 +92,9 @@ async fn reassign(admin: &Admin, assignment: &Assignment, same_factor: bool) -> 
 
 /// One line for each partition whose reassignment was refused, with the error.
 fn reasons(refused: &BTreeMap<TopicAndPartition, Error>) -> String {
+    for error in refused.values() {
+        crate::own_command::note_denial(error);
+    }
     let lines: Vec<String> = refused
         .iter()
         .map(|(topic_partition, error)| format!("{}: {error}", name(topic_partition)))

@@ -78,6 +78,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     parsed.number::<i32>("partitions")?;
     block_on(async {
         let admin = crate::admin::connect(parsed, "listTopics").await?;
+        super::refuse_hidden(&admin, parsed).await?;
         let topics = existing(&admin.metadata(None).await?, parsed)?;
         // The configs come first, because more partitions cannot be undone.
         if changes_configs {

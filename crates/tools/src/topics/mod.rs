@@ -32,6 +32,9 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     // From here on, errors are printed on standard output, where scripts expect them.
     let outcome = block_on(async {
         let admin = crate::admin::connect_to(cluster, "listTopics").await?;
+        if !parsed.has("create") && !parsed.has("list") {
+            refuse_hidden(&admin, parsed).await?;
+        }
         if parsed.has("create") {
             create::run(&admin, parsed).await
         } else if parsed.has("alter") {
@@ -69,6 +72,22 @@ pub fn names(metadata: &MetadataResponse, parsed: &Parsed) -> Result<Vec<String>
     names.retain(|name| filter.as_ref().is_none_or(|filter| filter.is_match(name)));
     names.sort_unstable();
     Ok(names)
+}
+
+/// A list of all topics leaves out those that the user may not describe, so Kafka's tool says that they do not exist.
+pub async fn refuse_hidden(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
+    let pattern = parsed.value("topic")?.unwrap_or_default();
+    let name = pattern.replace("\\.", ".");
+    let is_name =
+        !pattern.replace("\\.", "").contains('.') && metadata::configs::topic::validate_name(&name).is_ok();
+    if crate::own_command::is_running() && is_name && !parsed.has("if-exists") && !parsed.has("topic-id") {
+        let denied = ErrorCode::TopicAuthorizationFailed;
+        if admin.metadata(Some(&[&name])).await?.topics.iter().any(|topic| topic.error_code == denied.code())
+        {
+            return Err(client::Error::Broker(denied, None).into());
+        }
+    }
+    Ok(())
 }
 
 /// Like `names`, but fails if --topic matches no topic, unless there is --if-exists.

@@ -35,12 +35,13 @@ pub fn describe(arguments: &Arguments) -> Result<(), ToolExit> {
     let id = arguments.value("--transactional-id").unwrap_or_default();
     let not_described = |error: Error| {
         let reason = match error.code() {
-            Some(ErrorCode::TransactionalIdNotFound) => {
-                format!(
+            Some(code @ ErrorCode::TransactionalIdNotFound) => {
+                let text = format!(
                     "DescribeTransactions request for transactionalId `{id}` failed because the ID could not be found"
-                )
+                );
+                Error::Broker(code, Some(text))
             }
-            _ => error.to_string(),
+            _ => error,
         };
         failed(&format!("describe transaction state of transactional-id `{id}`"), reason)
     };

@@ -4,7 +4,6 @@ mod coordinators;
 mod hanging;
 mod partitions;
 
-use std::fmt::Display;
 use std::process::ExitCode;
 
 use crate::ToolExit;
@@ -140,7 +139,8 @@ fn with_admin(
 }
 
 /// Builds the same error message as Kafka's tool, but without its advice to turn on Java's debug logging.
-fn failed(action: &str, reason: impl Display) -> ToolExit {
+fn failed(action: &str, reason: client::Error) -> ToolExit {
+    crate::own_command::note_denial(&reason);
     ToolExit::error(format!("Failed to {action}: {}.", reason.to_string().trim_end_matches('.')))
 }
 

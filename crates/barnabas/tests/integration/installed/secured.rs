@@ -147,3 +147,42 @@ fn tools_find_their_login() {
         user.expect(0, &format!("{AS_ADMIN} barnabas {line}"), part);
     }
 }
+
+#[test]
+fn a_denied_command_prints_a_grant_that_suffices() {
+    let user = User::new();
+    let node = secured_node(&user);
+    let as_alice = |line: &str| format!("barnabas {line} --command-config alice.properties");
+    user.run(0, &format!("{AS_ADMIN} echo 'a b' | barnabas users add alice"));
+    until(&user, &as_alice("users list"), "Describe on the cluster");
+    let of_kafka = format!("kafka-topics --bootstrap-server 127.0.0.1:{} --create --topic a.b", node.port);
+    assert!(!user.run(1, &as_alice(&of_kafka)).contains("permission"));
+    for line in [
+        "topics create a.b",
+        "topics alter a.b --config retention.ms=1d",
+        "topics alter a.b --partitions 9",
+        "topics delete orders",
+        "users list",
+    ] {
+        let output = user.run(1, &as_alice(line));
+        let grant = output.lines().find_map(|line| line.split_once("To grant it: ")).expect(&output).1;
+        user.run(0, &format!("{AS_ADMIN} {}", grant.replace("USER", "alice")));
+        user.run(0, &as_alice(line));
+    }
+}
+
+#[test]
+fn commands_have_the_checks_of_the_console() {
+    let user = User::new();
+    let _node = secured_node(&user);
+    let admin = |line: &str| format!("{AS_ADMIN} echo pw | barnabas {line}");
+    user.run(0, &admin("users add barnabas-node --mechanism SCRAM-SHA-256 --iterations 5000"));
+    until(&user, &admin("users list"), "barnabas-node");
+    user.expect(0, &admin("users add barnabas-node"), "WARN The nodes authenticate");
+    until(&user, &admin("users list"), "SCRAM-SHA-512");
+    user.expect(0, &admin("users list --json"), "5000");
+    user.expect(0, &admin("users remove barnabas-node"), "WARN The nodes authenticate");
+    user.run(0, &admin("topics create connect-offsets"));
+    until(&user, &admin("topics list"), "connect-offsets");
+    user.expect(0, &admin("topics delete connect-offsets"), "Kafka Connect keeps its state");
+}

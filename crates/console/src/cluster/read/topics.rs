@@ -251,7 +251,7 @@ fn checked(one: MetadataResponseTopic) -> Result<Topic, Error> {
             (ErrorCode::UnknownTopicOrPartition, format!("The topic '{name}' does not exist."))
         }
         code @ ErrorCode::TopicAuthorizationFailed => {
-            (code, format!("You may not describe the topic '{name}'."))
+            (code, format!("Not authorized to access topics: [{name}]"))
         }
         code => (code, format!("The topic '{name}' is not available: {}", code.message())),
     };

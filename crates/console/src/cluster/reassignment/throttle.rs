@@ -124,7 +124,7 @@ async fn remove_at_end(cluster: Cluster, throttled: Arc<Throttled>) {
             Err(error) => {
                 *throttled.0.lock().await = None;
                 return tracing::warn!(
-                    "The throttle of a reassignment may still be set. Remove it on the page Reassignment: {error}"
+                    "The throttle of a reassignment may still be set. Remove it under Balancing > Reassignment: {error}"
                 );
             }
         }

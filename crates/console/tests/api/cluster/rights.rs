@@ -64,6 +64,14 @@ fn a_user_sees_only_what_she_may_describe() {
         ("PUT", "/balancer/mode", json!({"mode": "off"})),
         ("DELETE", "/balancer/pinned/ann-topic", Value::Null),
     ] {
-        site.refuses(method, path, body, 403, "");
+        site.refuses(method, path, body, 403, "barnabas acls allow USER --operation");
     }
+    site.refuses(
+        "POST",
+        "/topics/ann-topic/clone",
+        json!({"name": "b"}),
+        403,
+        "DescribeConfigs --topic ann-topic",
+    );
+    site.refuses("DELETE", "/groups/ann-group", Value::Null, 403, "Delete --group ann-group");
 }
