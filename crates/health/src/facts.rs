@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use client::messages::describe_quorum_response::PartitionData;
-use client::{Error, Str};
+use client::{Error, ErrorCode, Str};
 
 use crate::rules::VOTER_DELAY_MS_MAX;
 use crate::{LinkFailure, ServiceFailure, TieredTopics};
@@ -89,6 +89,10 @@ impl Quorum {
                 observers: observers(log),
             },
             Err(Error::Unsupported(_)) => Quorum::Unknown,
+            // The broker's own message is empty.
+            Err(Error::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => {
+                Quorum::Refused("this needs the permission Describe on the cluster".to_owned())
+            }
             Err(error) if !error.is_retriable() => Quorum::Refused(error.to_string()),
             Ok(_) | Err(_) => Quorum::NoController,
         }
@@ -146,8 +150,8 @@ fn response_time_ms(log: &PartitionData) -> i64 {
 
 #[cfg(test)]
 mod tests {
+    use client::ApiKey;
     use client::messages::describe_quorum_response::ReplicaState;
-    use client::{ApiKey, ErrorCode};
 
     use super::*;
 
@@ -190,11 +194,11 @@ mod tests {
 
     #[test]
     fn only_silence_means_that_there_is_no_controller() {
-        let refusal = Error::Broker(ErrorCode::ClusterAuthorizationFailed, Some("no".into()));
+        let refusal = Error::Broker(ErrorCode::ClusterAuthorizationFailed, Some(String::new()));
         for (error, expected) in [
             (Error::TimedOut(String::new()), Quorum::NoController),
             (Error::Broker(ErrorCode::NotLeaderOrFollower, None), Quorum::NoController),
-            (refusal, Quorum::Refused("no".into())),
+            (refusal, Quorum::Refused("this needs the permission Describe on the cluster".into())),
             (Error::Unsupported(ApiKey::DescribeQuorum), Quorum::Unknown),
         ] {
             assert_eq!(Quorum::new(Err(&error)), expected);

@@ -41,7 +41,7 @@ pub async fn describe(cluster: &Cluster, topic: &str) -> Result<Arc<TopicMetadat
 pub fn refusal(error: Error, topic: &str, right: &str) -> ApiError {
     match error.code() {
         Some(code @ ErrorCode::TopicAuthorizationFailed) => {
-            ApiError::of_code(code, format!("You need the right {right} on the topic {topic}."))
+            ApiError::of_code(code, cluster_jobs::permissions::Resource::Topic.needs(&[right], Some(topic)))
         }
         Some(code @ ErrorCode::UnknownTopicOrPartition) => {
             ApiError::of_code(code, format!("The topic {topic} does not exist."))

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use axum::Json;
 use client::messages::metadata_response::{MetadataResponsePartition, MetadataResponseTopic};
 use client::{EARLIEST, LATEST};
+use cluster_jobs::permissions::Resource;
 use gateway::{Access, ApiError, Routes, routes};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -85,10 +86,18 @@ async fn list_topics(access: Access) -> Result<Json<Vec<String>>, ApiError> {
 #[utoipa::path(get, path = "/topics/{topic_name}", responses((status = 200, body = Topic)))]
 async fn get_topic(access: Access, names: Names) -> Result<Json<Topic>, ApiError> {
     let topic = topic(&access, &names).await?;
-    let configs = topic_configs(&access.cluster, lookup::name(&topic)).await?.into_iter();
+    let configs = topic_configs(&access.cluster, lookup::name(&topic)).await;
+    let denial = || Resource::Topic.needs(&["DescribeConfigs"], Some(lookup::name(&topic)));
+    let configs = configs.map_err(|error| match error.code {
+        crate::errors::NOT_AUTHORIZED => ApiError::forbidden(denial()),
+        _ => error,
+    })?;
     Ok(Json(Topic {
         name: lookup::name(&topic).to_owned(),
-        configs: configs.map(|config| (config.name.into(), config.value.map(String::from))).collect(),
+        configs: configs
+            .into_iter()
+            .map(|config| (config.name.into(), config.value.map(String::from)))
+            .collect(),
         partitions: topic.partitions.iter().map(partition).collect(),
     }))
 }

@@ -13,6 +13,7 @@ use text::Fault;
 use super::plan::{Action, Change};
 use super::resource::{Id, Resource, Resources};
 use super::yaml::{Content, Node};
+use crate::own_command::explained;
 use crate::{ToolExit, units};
 
 pub const PARTITIONS: &str = "partitions";
@@ -112,7 +113,8 @@ pub async fn read(admin: &Admin, wanted: &Resources, all: bool) -> Result<Resour
             .is_some_and(|topic| topic.fields.keys().any(|key| !COUNTS.contains(&key.as_str())));
         let resource = found.entry(id).or_default();
         if let Err(error) = Error::check(topic.error_code, None) {
-            resource.problem = Some(format!("cannot describe it, which needs Describe: {error}"));
+            let error = explained(error, "topics", "--list", Some(name));
+            resource.problem = Some(format!("cannot describe it: {error}"));
             continue;
         }
         let mut factors = BTreeSet::new();
@@ -138,8 +140,8 @@ pub async fn read(admin: &Admin, wanted: &Resources, all: bool) -> Result<Resour
                 }
             }
             Some(Err(error)) if all || lists_configs => {
-                resource.problem =
-                    Some(format!("cannot read its configs, which needs DescribeConfigs: {error}"));
+                let error = explained(error.clone(), "configs", "--describe", Some(name));
+                resource.problem = Some(format!("cannot read its configs: {error}"));
             }
             _ => {}
         }
@@ -187,7 +189,7 @@ pub async fn write(admin: &Admin, name: &str, change: &Change, validate_only: bo
 
 async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), Error> {
     let configs = change.fields().filter(|(key, _)| !COUNTS.contains(key));
-    let denial = |tool, flag| move |error| crate::own_command::explained(error, tool, flag, Some(name));
+    let denial = |tool, flag| move |error| explained(error, tool, flag, Some(name));
     let partitions = count(&change.new, PARTITIONS).unwrap_or(-1);
     if change.action == Action::Delete {
         return admin.delete_topics(&[name.to_owned()]).await.map_err(denial("topics", "--delete"));

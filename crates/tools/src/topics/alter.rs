@@ -129,6 +129,7 @@ fn change_replication_factor(parsed: &Parsed) -> Result<(), ToolExit> {
         .map_err(|_| ToolExit::error(format!("--replication-factor: '{text}' is not a count.")))?;
     block_on(async {
         let mut session = jobs::Session::open(parsed).await?;
+        super::refuse_hidden(&Admin::new(session.cluster.clone()), parsed).await?;
         for topic in existing(&session.cluster.refresh(None).await?, parsed)? {
             jobs::follow::run(&mut session, &Job::ReplicationFactor { topic, factor }).await?;
         }

@@ -93,5 +93,9 @@ fn passwords_are_compared_and_the_caller_keeps_its_access() {
         "Nothing to change.",
     );
     assert_eq!(output.matches("your own access").count(), 3, "{output}");
-    user.expect(1, &format!("{as_alice} --create-only <<< 'topics: [name: orders]'"), "needs Describe");
+    user.expect(
+        1,
+        &format!("{as_alice} --create-only <<< 'topics: [name: orders]'"),
+        "Describe --topic orders",
+    );
 }

@@ -24,9 +24,10 @@ async function deleteTopicsOfServices(cluster, user) {
 async function hideTopicsOfServices(cluster, user) {
   await cluster.createTopic("barnabas-connect-status", "--partitions 1");
   await user.go("/topics?internal=true");
-  await user.row("barnabas-connect-status", "Internal").waitFor();
+  const link = user.main.getByRole("link", { name: "barnabas-connect-status" });
+  await link.waitFor();
   await user.main.getByLabel("Show internal topics").uncheck();
-  await user.row("barnabas-connect-status").waitFor({ state: "detached" });
+  await link.waitFor({ state: "detached" });
 }
 
 export default async function ({ cluster, visit }) {

@@ -73,5 +73,6 @@ fn a_user_sees_only_what_she_may_describe() {
         403,
         "DescribeConfigs --topic ann-topic",
     );
+    site.refuses("GET", "/topics/ann-topic/messages", Value::Null, 403, "Read --topic ann-topic");
     site.refuses("DELETE", "/groups/ann-group", Value::Null, 403, "Delete --group ann-group");
 }
