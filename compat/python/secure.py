@@ -73,10 +73,6 @@ def confluent(case):
 def kcat(case):
     if case.mechanism == 'OAUTHBEARER':
         raise NotImplementedError('kcat cannot be given a token')
-    if case.mechanism.startswith('SCRAM'):
-        version = re.search(r'librdkafka (\d+)\.(\d+)\.(\d+)', subprocess.check_output(['kcat', '-V'], text=True))
-        if tuple(map(int, version.groups())) < (2, 6, 1):
-            raise NotImplementedError('this librdkafka repeats its nonce, which Kafka 4 refuses too')
     settings = [word for key, value in librdkafka_settings(case).items() for word in ('-X', f'{key}={value}')]
 
     def run(*arguments, **more):

@@ -82,7 +82,7 @@ sasl=(localhost:9092 "${tls[@]}" -X security.protocol=SASL_SSL -X sasl.mechanism
 NODE_USER=1001 compose up --wait
 round_trip "${sasl[@]}" -X sasl.username=bob -X 'sasl.password=of"bob\'
 denied "${sasl[@]}" -X sasl.username=user -X sasl.password=bitnami
-# Debian's kcat is too old for SCRAM, but the health check has used it.
+# The health check has logged in with SCRAM.
 prints SCRAM-SHA-512 compose exec -T kafka cat /opt/bitnami/kafka/config/producer.properties
 denied localhost:9092 "${tls[@]}"
 denied localhost:9094 "${tls[@]}"
