@@ -75,6 +75,7 @@ pub const STEPS: &[&str] = &[
     "interop oidc",
     "interop clients --all",
     "interop clients --secure --all",
+    "interop old-clients",
     "interop installed",
     "interop kafka-suite",
     "interop library",

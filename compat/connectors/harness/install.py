@@ -82,8 +82,13 @@ def debezium(connector: str, version: str) -> pathlib.Path:
     return maven_archive("io.debezium", f"debezium-connector-{connector}", version, "-plugin.tar.gz")
 
 
+def jars(name: str, project: str, *options: str) -> pathlib.Path:
+    """The cache's folder `name`, with the dependencies of `compat/PROJECT/pom.xml`. `options` are for Maven."""
+    pom = ROOT / "compat" / project / "pom.xml"
+    goal = ["-q", "-B", "dependency:copy-dependencies", "-DincludeScope=runtime", "-f", pom, *options]
+    return once(name, lambda folder: _run("mvn", *goal, f"-DoutputDirectory={folder}"))
+
+
 def kafka_connect() -> pathlib.Path:
     """The folder with the jars of Apache Kafka's Connect."""
-    pom = ROOT / "compat/programs/pom.xml"
-    goal = ["-q", "-B", "dependency:copy-dependencies", "-DincludeScope=runtime", "-f", pom]
-    return once("kafka-connect", lambda folder: _run("mvn", *goal, f"-DoutputDirectory={folder}"))
+    return jars("kafka-connect", "programs")

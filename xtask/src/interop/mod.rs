@@ -18,6 +18,7 @@ mod mirror;
 mod monitoring;
 mod object_stores;
 mod oidc;
+mod old_clients;
 mod pages;
 mod quorum;
 mod quotas;
@@ -79,6 +80,8 @@ enum Command {
     ObjectStores,
     /// Test single sign-on and OAUTHBEARER against a real Keycloak: docs/security/single-sign-on.md
     Oidc,
+    /// Test the clients, request versions and message formats that Kafka 4 dropped: compat/old-clients
+    OldClients(old_clients::OldClients),
     /// Check the console's pages, and drive them with Chromium against three nodes: docs/internals/testing-clients-and-services.md
     Pages(pages::Pages),
     /// Run controllers of Apache Kafka and Barnabas in one quorum, and kill leaders of both
@@ -123,6 +126,7 @@ impl Interop {
             Command::Monitoring => monitoring::run(),
             Command::ObjectStores => object_stores::run(),
             Command::Oidc => oidc::run(),
+            Command::OldClients(command) => command.run(),
             Command::Pages(command) => command.run(),
             Command::Quorum(command) => command.run(),
             Command::Quotas(command) => command.run(),

@@ -24,7 +24,8 @@ pub fn run() -> Result<()> {
     let check = |options: &[&str]| shell::run(&python, &[options, &SCRIPTS].concat());
     check(&["-m", "ruff", "check", "--no-cache", "--line-length=120"])?;
     check(&["-m", "mypy", "--strict", "--cache-dir=target/mypy"])?;
-    connector_programs::run("ruff", &["check", ".", RECIPES])?;
+    connector_programs::run("ruff", &["check", ".", RECIPES, "../old-clients"])?;
     connector_programs::run("mypy", &[])?;
+    connector_programs::run("mypy", &["--config-file=../old-clients/pyproject.toml"])?;
     connector_programs::run("mypy", &[&format!("--config-file={RECIPES}/pyproject.toml")])
 }

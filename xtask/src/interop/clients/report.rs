@@ -58,7 +58,7 @@ const SECURED: &str = "## Secured";
 pub fn document(subject: &str, clients: &[&Client], runs: &[Run], before: &str) -> String {
     let mut text = format!(
         "# Tested clients\n\n\
-         Barnabas accepts the same request versions as Kafka 4.3, so Java clients need 2.1 or newer. Java's Kafka Streams runs unchanged.\n\n\
+         Barnabas accepts the request versions of Kafka 3.9 and 4.3. [Older clients](../../compat/old-clients/README.md#clients) have their own tests. Java's Kafka Streams runs unchanged.\n\n\
          `cargo xtask interop clients` runs these clients against {subject}. ✓ passes in all runs, and – is beyond the client.\n\
          Each produces and reads back 10,000 records with each codec; a cell names the codecs if a client lacks some.\n\
          In `group`, two to eight members join, leave and are killed; `KIP-848 group` adds `group.protocol=consumer`.\n\
@@ -83,7 +83,7 @@ fn secure_table(clients: &[&Client], runs: &[Run]) -> String {
     let mut text = format!(
         "Run with `--secure`: {}. Every listener has TLS and ACLs. With each mechanism, the client produces and consumes in a group.\n\
          In the last three columns it must be refused.\n\
-         kcat and kafka-go cannot be given a token, and Debian's kcat has a librdkafka before 2.6.1, whose SCRAM Kafka 4 refuses too.\n\n",
+         kcat and kafka-go cannot be given a token.\n\n",
         nodes.join("; ")
     );
     let headings: Vec<&str> = SECURE_COLUMNS.iter().map(|(heading, _)| *heading).collect();
