@@ -70,9 +70,21 @@ impl ApiKey {
         self.row().name
     }
 
-    /// All versions that can be decoded and encoded, including those that are not released for general use.
+    /// All versions that Kafka 4 has, including those that are not released for general use.
     pub const fn versions(self) -> Versions {
         self.row().versions
+    }
+
+    /// The lowest version that can be decoded and encoded. It is below `versions` if Kafka 4 has removed some (KIP-896).
+    pub const fn oldest_version(self) -> i16 {
+        self.row().oldest
+    }
+
+    /// Whether Kafka 3.9 serves this version, and Kafka 4 does not.
+    #[inline]
+    pub const fn is_legacy(self, version: i16) -> bool {
+        // No API has lost a version above 3, so most requests need no look at the table.
+        version <= 3 && version < self.versions().min && version >= self.oldest_version()
     }
 
     /// The stable versions of this API in Kafka 4.4, the newest supported release.

@@ -17,8 +17,8 @@ pub struct SupportedFeature {
 }
 
 /// Builds an API's entry in the ApiVersions response. `served` is the range of versions that this node accepts. Brokers
-/// advertise Produce from version 0 even though they reject versions 0 to 2, because librdkafka uses the lowest
-/// advertised version to decide which compression codecs it may use (KAFKA-18659).
+/// always advertise Produce from version 0, because librdkafka uses the lowest advertised version to decide which
+/// compression codecs it may use (KAFKA-18659).
 pub fn listed(api_key: ApiKey, served: Versions, listener: Listener) -> ApiVersion {
     let is_produce_on_broker = api_key == ApiKey::Produce && listener == Listener::Broker;
     ApiVersion {

@@ -12,6 +12,7 @@ mod error_code;
 #[allow(clippy::all, unused_imports, unused_variables)]
 pub(crate) mod generated;
 mod header;
+mod legacy;
 mod message;
 mod reader;
 mod record_set;

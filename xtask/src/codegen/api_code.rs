@@ -78,7 +78,7 @@ fn keys(apis: &[Api]) -> String {
 
 fn table(apis: &[Api]) -> String {
     let mut text = String::from(
-        "/// One API's row.\n#[derive(Clone, Copy, Debug)]\npub(crate) struct Row {\n    pub name: &'static str,\n    pub versions: Versions,\n    pub stable: Versions,\n    pub before: Versions,\n    pub flexible_from: i16,\n    pub listeners: ListenerSet,\n    pub forwarded: bool,\n}\n\nimpl ApiKey {\n",
+        "/// One API's row.\n#[derive(Clone, Copy, Debug)]\npub(crate) struct Row {\n    pub name: &'static str,\n    pub versions: Versions,\n    pub stable: Versions,\n    pub before: Versions,\n    pub oldest: i16,\n    pub flexible_from: i16,\n    pub listeners: ListenerSet,\n    pub forwarded: bool,\n}\n\nimpl ApiKey {\n",
     );
     text.push_str("    /// All, in ascending order.\n    pub const ALL: &'static [ApiKey] = &[\n");
     text.push_str(&rows(apis, |api| format!("        ApiKey::{},\n", api.name)));
@@ -101,10 +101,11 @@ fn table_row(api: &Api) -> String {
     let before_max = if request.unstable && before.1 == max { before.1 - 1 } else { before.1 };
     let flexible = request.flexible.map_or("i16::MAX".to_owned(), |flexible| flexible.min.to_string());
     let on = |listener: &str| request.listeners.iter().any(|name| name == listener);
+    let oldest = super::legacy::versions(request).min;
     let forwarded = FORWARDED.contains(&api.key);
     format!(
         "            ApiKey::{0} => Row {{ name: \"{0}\", versions: Versions::new({min}, {max}), stable: \
-         Versions::new({min}, {stable}), before: Versions::new({1}, {before_max}), flexible_from: {flexible}, \
+         Versions::new({min}, {stable}), before: Versions::new({1}, {before_max}), oldest: {oldest}, flexible_from: {flexible}, \
          listeners: ListenerSet {{ broker: {2}, controller: {3} }}, forwarded: {forwarded} }},\n",
         api.name,
         before.0,

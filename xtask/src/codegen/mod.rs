@@ -4,6 +4,7 @@
 mod api_code;
 mod golden;
 mod import;
+mod legacy;
 mod message_code;
 mod notation;
 mod record_code;

@@ -119,7 +119,9 @@ impl Splitter {
         cursor.flexible = flexible;
         cursor.tags()?;
         // Skip the transactional id, acks and timeout.
-        cursor.nullable_string()?;
+        if !ApiKey::Produce.is_legacy(api_version) {
+            cursor.nullable_string()?;
+        }
         cursor.skip(2 + 4)?;
         let topics_at = cursor.at;
         let topics_left = cursor.count()?;

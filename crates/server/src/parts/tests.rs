@@ -43,7 +43,8 @@ fn request(version: i16, numbers: &mut Numbers) -> ProduceRequest {
         partition_data: (0..numbers.below(6) as i32).map(|index| partition(numbers, index)).collect(),
     };
     ProduceRequest {
-        transactional_id: (numbers.below(4) == 0).then(|| Str::from("transaction".to_owned())),
+        transactional_id: (numbers.below(4) == 0 && version >= 3)
+            .then(|| Str::from("transaction".to_owned())),
         acks: -1,
         timeout_ms: 1500,
         topic_data: (0..numbers.below(5) as u8).map(|number| topic(numbers, number)).collect(),
@@ -292,7 +293,7 @@ fn only_large_produce_requests_are_split() {
     let topic = TopicProduceData { partition_data: (0..4).map(partition).collect(), ..Default::default() };
     let request = ProduceRequest { topic_data: vec![topic], ..Default::default() };
     for (api_key, version, frame_min, expected) in
-        [(0u8, 3u8, 0, 4), (0, 3, 5000, 1), (1, 3, 0, 1), (0, 2, 0, 1), (0, 14, 0, 1)]
+        [(0u8, 3u8, 0, 4), (0, 3, 5000, 1), (1, 3, 0, 1), (0, 14, 0, 1)]
     {
         let mut bytes = stream(3, &request);
         (bytes[5], bytes[7]) = (api_key, version);

@@ -76,6 +76,6 @@ impl Part for AlterReplicaLogDirPartitionResult {
 
 impl Message for AlterReplicaLogDirsResponse {
     const NAME: &'static str = "AlterReplicaLogDirsResponse";
-    const VERSIONS: Versions = Versions::new(1, 2);
+    const VERSIONS: Versions = Versions::new(0, 2);
     const FLEXIBLE_FROM: i16 = 2;
 }

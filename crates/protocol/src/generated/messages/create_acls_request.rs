@@ -55,7 +55,7 @@ impl Part for AclCreation {
         let m = Self {
             resource_type: r.i8(),
             resource_name: r.string(),
-            resource_pattern_type: r.i8(),
+            resource_pattern_type: if v >= 1 { r.i8() } else { 3 },
             principal: r.string(),
             host: r.string(),
             operation: r.i8(),
@@ -68,7 +68,7 @@ impl Part for AclCreation {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i8(self.resource_type);
         w.string(&self.resource_name);
-        w.i8(self.resource_pattern_type);
+        if v >= 1 { w.i8(self.resource_pattern_type); } else if self.resource_pattern_type != 3 { w.unsupported("resource_pattern_type", v); }
         w.string(&self.principal);
         w.string(&self.host);
         w.i8(self.operation);
@@ -79,6 +79,6 @@ impl Part for AclCreation {
 
 impl Message for CreateAclsRequest {
     const NAME: &'static str = "CreateAclsRequest";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

@@ -62,6 +62,6 @@ impl Part for AclCreationResult {
 
 impl Message for CreateAclsResponse {
     const NAME: &'static str = "CreateAclsResponse";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

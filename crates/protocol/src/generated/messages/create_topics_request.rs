@@ -27,7 +27,7 @@ impl Part for CreateTopicsRequest {
         let m = Self {
             topics: r.array(v),
             timeout_ms: r.i32(),
-            validate_only: r.bool(),
+            validate_only: if v >= 1 { r.bool() } else { false },
         };
         r.skip_tags();
         m
@@ -36,7 +36,7 @@ impl Part for CreateTopicsRequest {
     fn write(&self, w: &mut Writer, v: i16) {
         w.array(&self.topics, v);
         w.i32(self.timeout_ms);
-        w.bool(self.validate_only);
+        if v >= 1 { w.bool(self.validate_only); } else if self.validate_only { w.unsupported("validate_only", v); }
         w.tag_count(0);
     }
 }
@@ -130,6 +130,6 @@ impl Part for CreatableTopicConfig {
 
 impl Message for CreateTopicsRequest {
     const NAME: &'static str = "CreateTopicsRequest";
-    const VERSIONS: Versions = Versions::new(2, 7);
+    const VERSIONS: Versions = Versions::new(0, 7);
     const FLEXIBLE_FROM: i16 = 5;
 }

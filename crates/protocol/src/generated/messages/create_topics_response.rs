@@ -14,7 +14,7 @@ pub struct CreateTopicsResponse {
 impl Part for CreateTopicsResponse {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
-            throttle_time_ms: r.i32(),
+            throttle_time_ms: if v >= 2 { r.i32() } else { 0 },
             topics: r.array(v),
         };
         r.skip_tags();
@@ -22,7 +22,7 @@ impl Part for CreateTopicsResponse {
     }
 
     fn write(&self, w: &mut Writer, v: i16) {
-        w.i32(self.throttle_time_ms);
+        if v >= 2 { w.i32(self.throttle_time_ms); }
         w.array(&self.topics, v);
         w.tag_count(0);
     }
@@ -61,7 +61,7 @@ impl Part for CreatableTopicResult {
             name: r.string(),
             topic_id: if v >= 7 { r.uuid() } else { Uuid::default() },
             error_code: r.i16(),
-            error_message: r.nullable_string(true),
+            error_message: if v >= 1 { r.nullable_string(true) } else { Some(Str::default()) },
             topic_config_error_code: 0,
             num_partitions: if v >= 5 { r.i32() } else { -1 },
             replication_factor: if v >= 5 { r.i16() } else { -1 },
@@ -78,7 +78,7 @@ impl Part for CreatableTopicResult {
         w.string(&self.name);
         if v >= 7 { w.uuid(self.topic_id); }
         w.i16(self.error_code);
-        w.nullable_string(true, &self.error_message);
+        if v >= 1 { w.nullable_string(true, &self.error_message); }
         if v >= 5 { w.i32(self.num_partitions); }
         if v >= 5 { w.i16(self.replication_factor); }
         if v >= 5 { w.nullable_array(true, &self.configs, v); }
@@ -134,6 +134,6 @@ impl Part for CreatableTopicConfigs {
 
 impl Message for CreateTopicsResponse {
     const NAME: &'static str = "CreateTopicsResponse";
-    const VERSIONS: Versions = Versions::new(2, 7);
+    const VERSIONS: Versions = Versions::new(0, 7);
     const FLEXIBLE_FROM: i16 = 5;
 }

@@ -100,7 +100,7 @@ impl Part for DeleteAclsMatchingAcl {
             error_message: r.nullable_string(true),
             resource_type: r.i8(),
             resource_name: r.string(),
-            pattern_type: r.i8(),
+            pattern_type: if v >= 1 { r.i8() } else { 3 },
             principal: r.string(),
             host: r.string(),
             operation: r.i8(),
@@ -115,7 +115,7 @@ impl Part for DeleteAclsMatchingAcl {
         w.nullable_string(true, &self.error_message);
         w.i8(self.resource_type);
         w.string(&self.resource_name);
-        w.i8(self.pattern_type);
+        if v >= 1 { w.i8(self.pattern_type); }
         w.string(&self.principal);
         w.string(&self.host);
         w.i8(self.operation);
@@ -126,6 +126,6 @@ impl Part for DeleteAclsMatchingAcl {
 
 impl Message for DeleteAclsResponse {
     const NAME: &'static str = "DeleteAclsResponse";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

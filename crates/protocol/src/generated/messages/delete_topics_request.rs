@@ -56,6 +56,6 @@ impl Part for DeleteTopicState {
 
 impl Message for DeleteTopicsRequest {
     const NAME: &'static str = "DeleteTopicsRequest";
-    const VERSIONS: Versions = Versions::new(1, 6);
+    const VERSIONS: Versions = Versions::new(0, 6);
     const FLEXIBLE_FROM: i16 = 4;
 }

@@ -14,7 +14,7 @@ pub struct DeleteTopicsResponse {
 impl Part for DeleteTopicsResponse {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
-            throttle_time_ms: r.i32(),
+            throttle_time_ms: if v >= 1 { r.i32() } else { 0 },
             responses: r.array(v),
         };
         r.skip_tags();
@@ -22,7 +22,7 @@ impl Part for DeleteTopicsResponse {
     }
 
     fn write(&self, w: &mut Writer, v: i16) {
-        w.i32(self.throttle_time_ms);
+        if v >= 1 { w.i32(self.throttle_time_ms); }
         w.array(&self.responses, v);
         w.tag_count(0);
     }
@@ -70,6 +70,6 @@ impl Part for DeletableTopicResult {
 
 impl Message for DeleteTopicsResponse {
     const NAME: &'static str = "DeleteTopicsResponse";
-    const VERSIONS: Versions = Versions::new(1, 6);
+    const VERSIONS: Versions = Versions::new(0, 6);
     const FLEXIBLE_FROM: i16 = 4;
 }

@@ -35,7 +35,7 @@ impl Part for DescribeAclsRequest {
         let m = Self {
             resource_type_filter: r.i8(),
             resource_name_filter: r.nullable_string(true),
-            pattern_type_filter: r.i8(),
+            pattern_type_filter: if v >= 1 { r.i8() } else { 3 },
             principal_filter: r.nullable_string(true),
             host_filter: r.nullable_string(true),
             operation: r.i8(),
@@ -48,7 +48,7 @@ impl Part for DescribeAclsRequest {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i8(self.resource_type_filter);
         w.nullable_string(true, &self.resource_name_filter);
-        w.i8(self.pattern_type_filter);
+        if v >= 1 { w.i8(self.pattern_type_filter); } else if self.pattern_type_filter != 3 { w.unsupported("pattern_type_filter", v); }
         w.nullable_string(true, &self.principal_filter);
         w.nullable_string(true, &self.host_filter);
         w.i8(self.operation);
@@ -59,6 +59,6 @@ impl Part for DescribeAclsRequest {
 
 impl Message for DescribeAclsRequest {
     const NAME: &'static str = "DescribeAclsRequest";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

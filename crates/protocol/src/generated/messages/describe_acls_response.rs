@@ -69,7 +69,7 @@ impl Part for DescribeAclsResource {
         let m = Self {
             resource_type: r.i8(),
             resource_name: r.string(),
-            pattern_type: r.i8(),
+            pattern_type: if v >= 1 { r.i8() } else { 3 },
             acls: r.array(v),
         };
         r.skip_tags();
@@ -79,7 +79,7 @@ impl Part for DescribeAclsResource {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i8(self.resource_type);
         w.string(&self.resource_name);
-        w.i8(self.pattern_type);
+        if v >= 1 { w.i8(self.pattern_type); }
         w.array(&self.acls, v);
         w.tag_count(0);
     }
@@ -116,6 +116,6 @@ impl Part for AclDescription {
 
 impl Message for DescribeAclsResponse {
     const NAME: &'static str = "DescribeAclsResponse";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

@@ -16,7 +16,7 @@ impl Part for DescribeConfigsRequest {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
             resources: r.array(v),
-            include_synonyms: r.bool(),
+            include_synonyms: if v >= 1 { r.bool() } else { false },
             include_documentation: if v >= 3 { r.bool() } else { false },
         };
         r.skip_tags();
@@ -25,7 +25,7 @@ impl Part for DescribeConfigsRequest {
 
     fn write(&self, w: &mut Writer, v: i16) {
         w.array(&self.resources, v);
-        w.bool(self.include_synonyms);
+        if v >= 1 { w.bool(self.include_synonyms); } else if self.include_synonyms { w.unsupported("include_synonyms", v); }
         if v >= 3 { w.bool(self.include_documentation); } else if self.include_documentation { w.unsupported("include_documentation", v); }
         w.tag_count(0);
     }
@@ -69,6 +69,6 @@ impl Part for DescribeConfigsResource {
 
 impl Message for DescribeConfigsRequest {
     const NAME: &'static str = "DescribeConfigsRequest";
-    const VERSIONS: Versions = Versions::new(1, 4);
+    const VERSIONS: Versions = Versions::new(0, 4);
     const FLEXIBLE_FROM: i16 = 4;
 }

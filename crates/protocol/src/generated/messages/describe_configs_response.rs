@@ -105,9 +105,9 @@ impl Part for DescribeConfigsResourceResult {
             name: r.string(),
             value: r.nullable_string(true),
             read_only: r.bool(),
-            config_source: r.i8(),
+            config_source: crate::legacy::read_config_source(r, v),
             is_sensitive: r.bool(),
-            synonyms: r.array(v),
+            synonyms: if v >= 1 { r.array(v) } else { Vec::<DescribeConfigsSynonym>::default() },
             config_type: if v >= 3 { r.i8() } else { 0 },
             documentation: if v >= 3 { r.nullable_string(true) } else { Some(Str::default()) },
         };
@@ -119,9 +119,9 @@ impl Part for DescribeConfigsResourceResult {
         w.string(&self.name);
         w.nullable_string(true, &self.value);
         w.bool(self.read_only);
-        w.i8(self.config_source);
+        crate::legacy::write_config_source(w, self.config_source, v);
         w.bool(self.is_sensitive);
-        w.array(&self.synonyms, v);
+        if v >= 1 { w.array(&self.synonyms, v); }
         if v >= 3 { w.i8(self.config_type); }
         if v >= 3 { w.nullable_string(true, &self.documentation); }
         w.tag_count(0);
@@ -166,6 +166,6 @@ impl Part for DescribeConfigsSynonym {
 
 impl Message for DescribeConfigsResponse {
     const NAME: &'static str = "DescribeConfigsResponse";
-    const VERSIONS: Versions = Versions::new(1, 4);
+    const VERSIONS: Versions = Versions::new(0, 4);
     const FLEXIBLE_FROM: i16 = 4;
 }

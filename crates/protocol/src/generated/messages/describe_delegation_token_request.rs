@@ -58,6 +58,6 @@ impl Part for DescribeDelegationTokenOwner {
 
 impl Message for DescribeDelegationTokenRequest {
     const NAME: &'static str = "DescribeDelegationTokenRequest";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

@@ -103,6 +103,6 @@ impl Part for DescribedDelegationTokenRenewer {
 
 impl Message for DescribeDelegationTokenResponse {
     const NAME: &'static str = "DescribeDelegationTokenResponse";
-    const VERSIONS: Versions = Versions::new(1, 3);
+    const VERSIONS: Versions = Versions::new(0, 3);
     const FLEXIBLE_FROM: i16 = 2;
 }

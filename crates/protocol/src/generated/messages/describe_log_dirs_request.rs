@@ -58,6 +58,6 @@ impl Part for DescribableLogDirTopic {
 
 impl Message for DescribeLogDirsRequest {
     const NAME: &'static str = "DescribeLogDirsRequest";
-    const VERSIONS: Versions = Versions::new(1, 5);
+    const VERSIONS: Versions = Versions::new(0, 5);
     const FLEXIBLE_FROM: i16 = 2;
 }

@@ -133,6 +133,6 @@ impl Part for DescribeLogDirsPartition {
 
 impl Message for DescribeLogDirsResponse {
     const NAME: &'static str = "DescribeLogDirsResponse";
-    const VERSIONS: Versions = Versions::new(1, 5);
+    const VERSIONS: Versions = Versions::new(0, 5);
     const FLEXIBLE_FROM: i16 = 2;
 }

@@ -48,8 +48,8 @@ impl Part for FetchRequest {
             replica_state: ReplicaState::default(),
             max_wait_ms: r.i32(),
             min_bytes: r.i32(),
-            max_bytes: r.i32(),
-            isolation_level: r.i8(),
+            max_bytes: if v >= 3 { r.i32() } else { 0x7fffffff },
+            isolation_level: if v >= 4 { r.i8() } else { 0 },
             session_id: if v >= 7 { r.i32() } else { 0 },
             session_epoch: if v >= 7 { r.i32() } else { -1 },
             topics: r.array(v),
@@ -68,8 +68,8 @@ impl Part for FetchRequest {
         if v <= 14 { w.i32(self.replica_id); } else if self.replica_id != -1 { w.unsupported("replica_id", v); }
         w.i32(self.max_wait_ms);
         w.i32(self.min_bytes);
-        w.i32(self.max_bytes);
-        w.i8(self.isolation_level);
+        if v >= 3 { w.i32(self.max_bytes); }
+        if v >= 4 { w.i8(self.isolation_level); }
         if v >= 7 { w.i32(self.session_id); }
         if v >= 7 { w.i32(self.session_epoch); }
         w.array(&self.topics, v);
@@ -232,6 +232,6 @@ impl Part for ForgottenTopic {
 
 impl Message for FetchRequest {
     const NAME: &'static str = "FetchRequest";
-    const VERSIONS: Versions = Versions::new(4, 18);
+    const VERSIONS: Versions = Versions::new(0, 18);
     const FLEXIBLE_FROM: i16 = 12;
 }

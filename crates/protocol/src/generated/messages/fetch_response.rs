@@ -17,7 +17,7 @@ pub struct FetchResponse {
 impl Part for FetchResponse {
     fn read(r: &mut Reader, v: i16) -> Self {
         let mut m = Self {
-            throttle_time_ms: r.i32(),
+            throttle_time_ms: if v >= 1 { r.i32() } else { 0 },
             error_code: if v >= 7 { r.i16() } else { 0 },
             session_id: if v >= 7 { r.i32() } else { 0 },
             responses: r.array(v),
@@ -31,7 +31,7 @@ impl Part for FetchResponse {
     }
 
     fn write(&self, w: &mut Writer, v: i16) {
-        w.i32(self.throttle_time_ms);
+        if v >= 1 { w.i32(self.throttle_time_ms); }
         if v >= 7 { w.i16(self.error_code); }
         if v >= 7 { w.i32(self.session_id); }
         w.array(&self.responses, v);
@@ -106,12 +106,12 @@ impl Part for PartitionData {
             partition_index: r.i32(),
             error_code: r.i16(),
             high_watermark: r.i64(),
-            last_stable_offset: r.i64(),
+            last_stable_offset: if v >= 4 { r.i64() } else { -1 },
             log_start_offset: if v >= 5 { r.i64() } else { -1 },
             diverging_epoch: EpochEndOffset::default(),
             current_leader: LeaderIdAndEpoch::default(),
             snapshot_id: SnapshotId::default(),
-            aborted_transactions: r.nullable_array(true, v),
+            aborted_transactions: if v >= 4 { r.nullable_array(true, v) } else { Some(Vec::<AbortedTransaction>::default()) },
             preferred_read_replica: if v >= 11 { r.i32() } else { -1 },
             records: r.records(true),
         };
@@ -128,9 +128,9 @@ impl Part for PartitionData {
         w.i32(self.partition_index);
         w.i16(self.error_code);
         w.i64(self.high_watermark);
-        w.i64(self.last_stable_offset);
+        if v >= 4 { w.i64(self.last_stable_offset); }
         if v >= 5 { w.i64(self.log_start_offset); }
-        w.nullable_array(true, &self.aborted_transactions, v);
+        if v >= 4 { w.nullable_array(true, &self.aborted_transactions, v); }
         if v >= 11 { w.i32(self.preferred_read_replica); }
         w.records(true, &self.records);
         let t0 = v >= 12 && (self.diverging_epoch != EpochEndOffset::default());
@@ -293,6 +293,6 @@ impl Part for NodeEndpoint {
 
 impl Message for FetchResponse {
     const NAME: &'static str = "FetchResponse";
-    const VERSIONS: Versions = Versions::new(4, 18);
+    const VERSIONS: Versions = Versions::new(0, 18);
     const FLEXIBLE_FROM: i16 = 12;
 }

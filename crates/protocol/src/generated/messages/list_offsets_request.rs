@@ -79,7 +79,7 @@ impl Part for ListOffsetsPartition {
         let m = Self {
             partition_index: r.i32(),
             current_leader_epoch: if v >= 4 { r.i32() } else { -1 },
-            timestamp: r.i64(),
+            timestamp: crate::legacy::read_timestamp(r, v),
         };
         r.skip_tags();
         m
@@ -88,13 +88,13 @@ impl Part for ListOffsetsPartition {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i32(self.partition_index);
         if v >= 4 { w.i32(self.current_leader_epoch); }
-        w.i64(self.timestamp);
+        crate::legacy::write_timestamp(w, self.timestamp, v);
         w.tag_count(0);
     }
 }
 
 impl Message for ListOffsetsRequest {
     const NAME: &'static str = "ListOffsetsRequest";
-    const VERSIONS: Versions = Versions::new(1, 11);
+    const VERSIONS: Versions = Versions::new(0, 11);
     const FLEXIBLE_FROM: i16 = 6;
 }

@@ -77,8 +77,8 @@ impl Part for ListOffsetsPartitionResponse {
         let m = Self {
             partition_index: r.i32(),
             error_code: r.i16(),
-            timestamp: r.i64(),
-            offset: r.i64(),
+            timestamp: if v >= 1 { r.i64() } else { -1 },
+            offset: crate::legacy::read_offset(r, v),
             leader_epoch: if v >= 4 { r.i32() } else { -1 },
         };
         r.skip_tags();
@@ -88,8 +88,8 @@ impl Part for ListOffsetsPartitionResponse {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i32(self.partition_index);
         w.i16(self.error_code);
-        w.i64(self.timestamp);
-        w.i64(self.offset);
+        if v >= 1 { w.i64(self.timestamp); }
+        crate::legacy::write_offset(w, self.offset, v);
         if v >= 4 { w.i32(self.leader_epoch); }
         w.tag_count(0);
     }
@@ -97,6 +97,6 @@ impl Part for ListOffsetsPartitionResponse {
 
 impl Message for ListOffsetsResponse {
     const NAME: &'static str = "ListOffsetsResponse";
-    const VERSIONS: Versions = Versions::new(1, 11);
+    const VERSIONS: Versions = Versions::new(0, 11);
     const FLEXIBLE_FROM: i16 = 6;
 }

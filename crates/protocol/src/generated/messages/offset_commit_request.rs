@@ -32,10 +32,10 @@ impl Part for OffsetCommitRequest {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
             group_id: r.string(),
-            generation_id_or_member_epoch: r.i32(),
-            member_id: r.string(),
+            generation_id_or_member_epoch: if v >= 1 { r.i32() } else { -1 },
+            member_id: if v >= 1 { r.string() } else { Str::default() },
             group_instance_id: if v >= 7 { r.nullable_string(true) } else { None },
-            retention_time_ms: if v <= 4 { r.i64() } else { -1 },
+            retention_time_ms: if (2..=4).contains(&v) { r.i64() } else { -1 },
             topics: r.array(v),
         };
         r.skip_tags();
@@ -44,10 +44,10 @@ impl Part for OffsetCommitRequest {
 
     fn write(&self, w: &mut Writer, v: i16) {
         w.string(&self.group_id);
-        w.i32(self.generation_id_or_member_epoch);
-        w.string(&self.member_id);
+        if v >= 1 { w.i32(self.generation_id_or_member_epoch); }
+        if v >= 1 { w.string(&self.member_id); }
         if v >= 7 { w.nullable_string(true, &self.group_instance_id); } else if self.group_instance_id.is_some() { w.unsupported("group_instance_id", v); }
-        if v <= 4 { w.i64(self.retention_time_ms); }
+        if (2..=4).contains(&v) { w.i64(self.retention_time_ms); }
         w.array(&self.topics, v);
         w.tag_count(0);
     }
@@ -102,7 +102,7 @@ impl Part for OffsetCommitRequestPartition {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
             partition_index: r.i32(),
-            committed_offset: r.i64(),
+            committed_offset: crate::legacy::read_committed_offset(r, v),
             committed_leader_epoch: if v >= 6 { r.i32() } else { -1 },
             committed_metadata: r.nullable_string(true),
         };
@@ -112,7 +112,7 @@ impl Part for OffsetCommitRequestPartition {
 
     fn write(&self, w: &mut Writer, v: i16) {
         w.i32(self.partition_index);
-        w.i64(self.committed_offset);
+        crate::legacy::write_committed_offset(w, self.committed_offset, v);
         if v >= 6 { w.i32(self.committed_leader_epoch); }
         w.nullable_string(true, &self.committed_metadata);
         w.tag_count(0);
@@ -121,6 +121,6 @@ impl Part for OffsetCommitRequestPartition {
 
 impl Message for OffsetCommitRequest {
     const NAME: &'static str = "OffsetCommitRequest";
-    const VERSIONS: Versions = Versions::new(2, 10);
+    const VERSIONS: Versions = Versions::new(0, 10);
     const FLEXIBLE_FROM: i16 = 8;
 }

@@ -79,6 +79,6 @@ impl Part for OffsetCommitResponsePartition {
 
 impl Message for OffsetCommitResponse {
     const NAME: &'static str = "OffsetCommitResponse";
-    const VERSIONS: Versions = Versions::new(2, 10);
+    const VERSIONS: Versions = Versions::new(0, 10);
     const FLEXIBLE_FROM: i16 = 8;
 }

@@ -136,6 +136,6 @@ impl Part for OffsetFetchRequestTopics {
 
 impl Message for OffsetFetchRequest {
     const NAME: &'static str = "OffsetFetchRequest";
-    const VERSIONS: Versions = Versions::new(1, 10);
+    const VERSIONS: Versions = Versions::new(0, 10);
     const FLEXIBLE_FROM: i16 = 6;
 }

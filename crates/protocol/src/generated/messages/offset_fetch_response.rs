@@ -199,6 +199,6 @@ impl Part for OffsetFetchResponsePartitions {
 
 impl Message for OffsetFetchResponse {
     const NAME: &'static str = "OffsetFetchResponse";
-    const VERSIONS: Versions = Versions::new(1, 10);
+    const VERSIONS: Versions = Versions::new(0, 10);
     const FLEXIBLE_FROM: i16 = 6;
 }

@@ -81,7 +81,7 @@ impl Part for OffsetForLeaderPartition {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
             partition: r.i32(),
-            current_leader_epoch: r.i32(),
+            current_leader_epoch: if v >= 2 { r.i32() } else { -1 },
             leader_epoch: r.i32(),
         };
         r.skip_tags();
@@ -90,7 +90,7 @@ impl Part for OffsetForLeaderPartition {
 
     fn write(&self, w: &mut Writer, v: i16) {
         w.i32(self.partition);
-        w.i32(self.current_leader_epoch);
+        if v >= 2 { w.i32(self.current_leader_epoch); }
         w.i32(self.leader_epoch);
         w.tag_count(0);
     }
@@ -98,6 +98,6 @@ impl Part for OffsetForLeaderPartition {
 
 impl Message for OffsetForLeaderEpochRequest {
     const NAME: &'static str = "OffsetForLeaderEpochRequest";
-    const VERSIONS: Versions = Versions::new(2, 4);
+    const VERSIONS: Versions = Versions::new(0, 4);
     const FLEXIBLE_FROM: i16 = 4;
 }

@@ -14,7 +14,7 @@ pub struct OffsetForLeaderEpochResponse {
 impl Part for OffsetForLeaderEpochResponse {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
-            throttle_time_ms: r.i32(),
+            throttle_time_ms: if v >= 2 { r.i32() } else { 0 },
             topics: r.array(v),
         };
         r.skip_tags();
@@ -22,7 +22,7 @@ impl Part for OffsetForLeaderEpochResponse {
     }
 
     fn write(&self, w: &mut Writer, v: i16) {
-        w.i32(self.throttle_time_ms);
+        if v >= 2 { w.i32(self.throttle_time_ms); }
         w.array(&self.topics, v);
         w.tag_count(0);
     }
@@ -75,7 +75,7 @@ impl Part for EpochEndOffset {
         let m = Self {
             error_code: r.i16(),
             partition: r.i32(),
-            leader_epoch: r.i32(),
+            leader_epoch: if v >= 1 { r.i32() } else { -1 },
             end_offset: r.i64(),
         };
         r.skip_tags();
@@ -85,7 +85,7 @@ impl Part for EpochEndOffset {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i16(self.error_code);
         w.i32(self.partition);
-        w.i32(self.leader_epoch);
+        if v >= 1 { w.i32(self.leader_epoch); }
         w.i64(self.end_offset);
         w.tag_count(0);
     }
@@ -93,6 +93,6 @@ impl Part for EpochEndOffset {
 
 impl Message for OffsetForLeaderEpochResponse {
     const NAME: &'static str = "OffsetForLeaderEpochResponse";
-    const VERSIONS: Versions = Versions::new(2, 4);
+    const VERSIONS: Versions = Versions::new(0, 4);
     const FLEXIBLE_FROM: i16 = 4;
 }

@@ -16,7 +16,7 @@ pub struct ProduceRequest {
 impl Part for ProduceRequest {
     fn read(r: &mut Reader, v: i16) -> Self {
         let m = Self {
-            transactional_id: r.nullable_string(true),
+            transactional_id: if v >= 3 { r.nullable_string(true) } else { None },
             acks: r.i16(),
             timeout_ms: r.i32(),
             topic_data: r.array(v),
@@ -26,7 +26,7 @@ impl Part for ProduceRequest {
     }
 
     fn write(&self, w: &mut Writer, v: i16) {
-        w.nullable_string(true, &self.transactional_id);
+        if v >= 3 { w.nullable_string(true, &self.transactional_id); } else if self.transactional_id.is_some() { w.unsupported("transactional_id", v); }
         w.i16(self.acks);
         w.i32(self.timeout_ms);
         w.array(&self.topic_data, v);
@@ -85,6 +85,6 @@ impl Part for PartitionProduceData {
 
 impl Message for ProduceRequest {
     const NAME: &'static str = "ProduceRequest";
-    const VERSIONS: Versions = Versions::new(3, 13);
+    const VERSIONS: Versions = Versions::new(0, 13);
     const FLEXIBLE_FROM: i16 = 9;
 }

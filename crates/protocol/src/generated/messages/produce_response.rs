@@ -16,7 +16,7 @@ impl Part for ProduceResponse {
     fn read(r: &mut Reader, v: i16) -> Self {
         let mut m = Self {
             responses: r.array(v),
-            throttle_time_ms: r.i32(),
+            throttle_time_ms: if v >= 1 { r.i32() } else { 0 },
             node_endpoints: Vec::<NodeEndpoint>::default(),
         };
         r.tags(|r, tag| match tag {
@@ -28,7 +28,7 @@ impl Part for ProduceResponse {
 
     fn write(&self, w: &mut Writer, v: i16) {
         w.array(&self.responses, v);
-        w.i32(self.throttle_time_ms);
+        if v >= 1 { w.i32(self.throttle_time_ms); }
         let t0 = v >= 10 && (!self.node_endpoints.is_empty());
         w.tag_count(u32::from(t0));
         if t0 { w.tag(0, |w| w.array(&self.node_endpoints, v)); }
@@ -94,7 +94,7 @@ impl Part for PartitionProduceResponse {
             index: r.i32(),
             error_code: r.i16(),
             base_offset: r.i64(),
-            log_append_time_ms: r.i64(),
+            log_append_time_ms: if v >= 2 { r.i64() } else { -1 },
             log_start_offset: if v >= 5 { r.i64() } else { -1 },
             record_errors: if v >= 8 { r.array(v) } else { Vec::<BatchIndexAndErrorMessage>::default() },
             error_message: if v >= 8 { r.nullable_string(true) } else { None },
@@ -111,7 +111,7 @@ impl Part for PartitionProduceResponse {
         w.i32(self.index);
         w.i16(self.error_code);
         w.i64(self.base_offset);
-        w.i64(self.log_append_time_ms);
+        if v >= 2 { w.i64(self.log_append_time_ms); }
         if v >= 5 { w.i64(self.log_start_offset); }
         if v >= 8 { w.array(&self.record_errors, v); }
         if v >= 8 { w.nullable_string(true, &self.error_message); }
@@ -207,6 +207,6 @@ impl Part for NodeEndpoint {
 
 impl Message for ProduceResponse {
     const NAME: &'static str = "ProduceResponse";
-    const VERSIONS: Versions = Versions::new(3, 13);
+    const VERSIONS: Versions = Versions::new(0, 13);
     const FLEXIBLE_FROM: i16 = 9;
 }

@@ -30,6 +30,6 @@ impl Part for RenewDelegationTokenRequest {
 
 impl Message for RenewDelegationTokenRequest {
     const NAME: &'static str = "RenewDelegationTokenRequest";
-    const VERSIONS: Versions = Versions::new(1, 2);
+    const VERSIONS: Versions = Versions::new(0, 2);
     const FLEXIBLE_FROM: i16 = 2;
 }

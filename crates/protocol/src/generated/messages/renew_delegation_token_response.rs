@@ -33,6 +33,6 @@ impl Part for RenewDelegationTokenResponse {
 
 impl Message for RenewDelegationTokenResponse {
     const NAME: &'static str = "RenewDelegationTokenResponse";
-    const VERSIONS: Versions = Versions::new(1, 2);
+    const VERSIONS: Versions = Versions::new(0, 2);
     const FLEXIBLE_FROM: i16 = 2;
 }

@@ -85,6 +85,6 @@ impl Part for WritableTxnMarkerTopic {
 
 impl Message for WriteTxnMarkersRequest {
     const NAME: &'static str = "WriteTxnMarkersRequest";
-    const VERSIONS: Versions = Versions::new(1, 2);
+    const VERSIONS: Versions = Versions::new(0, 2);
     const FLEXIBLE_FROM: i16 = 1;
 }

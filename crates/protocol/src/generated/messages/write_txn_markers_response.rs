@@ -96,6 +96,6 @@ impl Part for WritableTxnMarkerPartitionResult {
 
 impl Message for WriteTxnMarkersResponse {
     const NAME: &'static str = "WriteTxnMarkersResponse";
-    const VERSIONS: Versions = Versions::new(1, 2);
+    const VERSIONS: Versions = Versions::new(0, 2);
     const FLEXIBLE_FROM: i16 = 1;
 }
