@@ -10,8 +10,8 @@ pub enum BatchError {
     Length(i32),
     #[error("Record batch is corrupt (the size {0} is smaller than the minimum allowed overhead 61)")]
     TooSmall(usize),
-    /// The batch uses message format v0 or v1, which this crate neither reads nor writes.
-    #[error("Record batch has the old magic {0}")]
+    /// The batch uses message format v0 or v1, which only the module `legacy` reads.
+    #[error("Record batch has the old magic {0}, and is damaged or too large to convert")]
     OldMagic(i8),
     #[error("Invalid magic found in record: {0}")]
     Magic(i8),

@@ -7,6 +7,7 @@
 
 pub mod compression;
 pub mod control;
+pub mod legacy;
 
 mod batch;
 mod builder;

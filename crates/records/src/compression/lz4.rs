@@ -56,6 +56,17 @@ fn header_checksum(descriptor: &[u8]) -> u8 {
     (xxh32(descriptor) >> 8) as u8
 }
 
+/// Copies a frame and corrects its header checksum. Clients compute it wrongly in message format 0 (KIP-57).
+pub fn with_header_checksum(frame: &[u8]) -> Vec<u8> {
+    let has_size = frame.get(MAGIC.len()).is_some_and(|flags| flags & CONTENT_SIZE != 0);
+    let checksum_at = MAGIC.len() + if has_size { 10 } else { 2 };
+    let mut copy = frame.to_vec();
+    if let Some([descriptor @ .., checksum]) = copy.get_mut(MAGIC.len()..=checksum_at) {
+        *checksum = header_checksum(descriptor);
+    }
+    copy
+}
+
 pub struct Reader<'a> {
     rest: &'a [u8],
     flags: u8,

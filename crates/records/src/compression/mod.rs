@@ -15,6 +15,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use buffer::Buffer;
+pub(crate) use lz4::with_header_checksum as repair_lz4_header;
 pub(crate) use snappy::check_snappy_versions;
 
 /// The codec of a batch's records.

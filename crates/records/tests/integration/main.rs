@@ -5,5 +5,6 @@ mod codecs;
 mod common;
 mod fuzz;
 mod golden;
+mod legacy;
 mod properties;
 mod refusals;
