@@ -14,6 +14,8 @@ use crate::server::{Context, Identity, OTHER_AUTHORIZATION_ID, Refusal};
 pub(crate) struct Challenged {
     hash: ScramHash,
     user: String,
+    client_nonce: String,
+    /// The nonces of the client and the server, joined.
     nonce: String,
     /// The first messages of both sides, as the proofs cover them.
     transcript: String,
@@ -43,7 +45,11 @@ pub(crate) fn challenge(
     let reply =
         format!("r={nonce},s={},i={}", BASE64_STANDARD.encode(&credential.salt), credential.iterations);
     let transcript = format!("{},{reply}", first.bare);
-    Ok((Challenged { hash, user: first.user, nonce, transcript, credential, outcome }, reply.into_bytes()))
+    let client_nonce = first.nonce.to_owned();
+    Ok((
+        Challenged { hash, user: first.user, client_nonce, nonce, transcript, credential, outcome },
+        reply.into_bytes(),
+    ))
 }
 
 fn look_up(
@@ -97,12 +103,11 @@ impl Challenged {
         let refuse = |reason: &str| Refusal::new(reason).of(&self.user);
         let last =
             ClientFinal::parse(message).ok_or_else(|| refuse("the final SCRAM message is malformed"))?;
-        if last.nonce != self.nonce {
-            return Err(refuse(if last.nonce.ends_with(&self.nonce) {
-                "the client repeats its nonce, as librdkafka before 2.6.1 does. Kafka 4 refuses that too: update the client"
-            } else {
-                "the nonce of the final SCRAM message is wrong"
-            }));
+        // librdkafka before 2.6.1 puts its own nonce in front of the joined one. That still has the server's whole nonce,
+        // and the proof covers it.
+        let repeats_own_nonce = last.nonce.strip_prefix(&self.client_nonce) == Some(&self.nonce);
+        if last.nonce != self.nonce && !repeats_own_nonce {
+            return Err(refuse("the nonce of the final SCRAM message is wrong"));
         }
         let (hash, stored_key) = (self.hash, &self.credential.stored_key);
         let signed = format!("{},{}", self.transcript, last.without_proof);
@@ -126,12 +131,46 @@ mod tests {
     use super::*;
 
     #[test]
+    fn old_librdkafka_may_repeat_its_nonce_but_a_replay_fails() {
+        let hash = ScramHash::Sha256;
+        let salted = hash.salted_password(b"pencil", b"salt", 1);
+        let transcript = |server: &str| format!("n=user,r=client,r=client{server}");
+        let proof = |nonce: &str| {
+            let signed = format!("{},c=biws,r={nonce}", transcript("server"));
+            let signature = hash.sign(&hash.stored_key(&salted), signed.as_bytes());
+            BASE64_STANDARD.encode(xor(&hash.client_key(&salted), &signature))
+        };
+        let accepts = |server: &str, nonce: &str, proof: String| {
+            let challenged = Challenged {
+                hash,
+                user: "user".into(),
+                client_nonce: "client".into(),
+                nonce: format!("client{server}"),
+                transcript: transcript(server),
+                credential: hash.credential(b"pencil", b"salt", 1),
+                outcome: Ok(Identity::user("user", None)),
+            };
+            challenged.verify(format!("c=biws,r={nonce},p={proof}").as_bytes(), 0).is_ok()
+        };
+        let repeated = "clientclientserver";
+        assert!(accepts("server", repeated, proof(repeated)));
+        for nonce in
+            ["otherclientserver", "clientclientclientserver", "clientclientserve", "clientclient", "server"]
+        {
+            assert!(!accepts("server", nonce, proof(nonce)), "{nonce}");
+        }
+        assert!(!accepts("later", repeated, proof(repeated)));
+        assert!(!accepts("later", "clientclientlater", proof(repeated)));
+    }
+
+    #[test]
     fn the_example_of_rfc_7677() {
         let (nonce, salt) =
             ("rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0", "W22ZaJ0SNY7soEsUEjb6gQ==");
         let challenged = Challenged {
             hash: ScramHash::Sha256,
             user: "user".into(),
+            client_nonce: "rOprNGfwEbeRWgbNEkqO".into(),
             nonce: nonce.into(),
             transcript: format!("n=user,r=rOprNGfwEbeRWgbNEkqO,r={nonce},s={salt},i=4096"),
             credential: ScramHash::Sha256.credential(b"pencil", &BASE64_STANDARD.decode(salt).unwrap(), 4096),

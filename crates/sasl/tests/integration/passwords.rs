@@ -109,9 +109,9 @@ fn scram_refuses_messages_that_break_its_rules() {
     let mut session = verifier.begin_again();
     let reply = challenge(&mut session, "a", &mut node);
     let nonce = &reply[2..reply.find(',').unwrap()];
-    let doubled = failure(session.step(format!("c=biws,r=abc{nonce},p=AAAA").as_bytes(), &mut node));
-    assert_has(doubled.for_log, "librdkafka");
-    assert_has(doubled.for_client, "during re-authentication");
+    let prefixed = failure(session.step(format!("c=biws,r=ab{nonce},p=AAAA").as_bytes(), &mut node));
+    assert_has(prefixed.for_log, "nonce");
+    assert_has(prefixed.for_client, "during re-authentication");
     assert_has(failure(session.step(b"n,,n=a,r=b", &mut node)).for_log, "after the end");
 }
 
