@@ -15,6 +15,8 @@ pub const SNAPSHOT: &str = ".snapshot";
 pub const DELETED: &str = ".deleted";
 pub const CLEANED: &str = ".cleaned";
 pub const SWAP: &str = ".swap";
+/// An empty file in a log's directory: some segments may still have messages of format 0 or 1.
+pub(crate) const CONVERSION_PENDING: &str = "message-conversion-pending";
 
 /// The longest file name that common file systems accept.
 const NAME_MAX: usize = 255;

@@ -9,7 +9,7 @@ mod output;
 mod pass;
 mod source;
 
-pub(crate) use filter::{ActiveProducer, Filter};
+pub(crate) use filter::{ActiveProducer, Filter, Kept};
 pub(crate) use key_map::KeyMap;
 pub(crate) use output::Output;
 pub(crate) use pass::Stage;

@@ -32,7 +32,7 @@ impl Source {
             Scanned::Batch(header) => header.size(),
             Scanned::End => return Ok(None),
             Scanned::Damaged(reason) => return Err(self.damaged(reason)),
-            Scanned::OldFormat => return Err(self.damaged(OLD_FORMAT)),
+            Scanned::OldFormat(_) => return Err(self.damaged(OLD_FORMAT)),
         };
         let bytes = window.bytes_from(&self.file, start, size, end).at_path(|| self.path.clone())?;
         let batch =

@@ -196,7 +196,11 @@ impl Log {
     ) -> std::result::Result<(usize, u64), AppendError> {
         let (mut end, mut taken, mut records) = (self.end_offset, 0, 0);
         for batch in Batches::new(bytes) {
-            let batch = batch.map_err(|error| AppendError::Corrupt(error.to_string()))?;
+            let batch = match batch {
+                // The next fetch begins with this message, and is converted.
+                Err(records::BatchError::OldMagic(_)) if taken > 0 => break,
+                batch => batch.map_err(|error| AppendError::Corrupt(error.to_string()))?,
+            };
             if batch.leader_epoch() > epoch_max {
                 break;
             }

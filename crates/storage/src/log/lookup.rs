@@ -8,7 +8,7 @@ use types::{LeaderEpoch, Offset};
 use super::Log;
 use crate::error::{AtPath, ReadError};
 use crate::names::LOG;
-use crate::segment::{OLD_FORMAT, Scan, Scanned, Window};
+use crate::segment::{Scan, Scanned, Window};
 
 /// A record that was found by its timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -47,6 +47,19 @@ impl Log {
             }
         }
         Ok(None)
+    }
+
+    /// The start of the first segment that was written to after this time, or else the log's end. All records that were
+    /// appended since are at or after it, whatever their timestamps are.
+    pub fn offset_written_before(&self, time_ms: i64) -> crate::Result<Offset> {
+        let mut offset = self.start_offset;
+        for (index, segment) in self.segments.iter().enumerate() {
+            if segment.modified_ms(&self.folder)? >= time_ms {
+                break;
+            }
+            offset = offset.max(self.segment_end(index));
+        }
+        Ok(offset)
     }
 
     /// The first record with the largest timestamp of the log; `None` if the log has no timestamps.
@@ -90,7 +103,7 @@ impl Log {
                 Scanned::Batch(header) => (header.size(), header.max_timestamp()),
                 Scanned::End => return Ok(None),
                 Scanned::Damaged(reason) => return Err(ReadError::Corrupt(reason)),
-                Scanned::OldFormat => return Err(ReadError::Corrupt(OLD_FORMAT.into())),
+                Scanned::OldFormat(_) => return Err(ReadError::Corrupt(folder.request_conversion().into())),
             };
             if max >= least {
                 let bytes = scan.bytes_at(position, size).at_path(path)?;

@@ -12,6 +12,7 @@ mod flush;
 mod gaps;
 mod keep_truncated;
 mod kept_records;
+mod legacy_segments;
 mod lookup;
 mod open;
 mod pin;

@@ -11,6 +11,7 @@ use super::Log;
 use super::flush::LogId;
 use super::gaps::UNCERTAIN_OFFSET_FILE;
 use super::kept_records::KeptDirectories;
+use super::legacy_segments;
 use super::swap::finish_swaps;
 use crate::checkpoint::{self, LEADER_EPOCH};
 use crate::config::LogConfig;
@@ -43,7 +44,7 @@ pub struct LogOptions {
 }
 
 /// The amount of data that was scanned and removed when a log was opened.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Opened {
     /// Size of the batches whose checksums were verified.
     pub scanned_bytes: u64,
@@ -51,6 +52,10 @@ pub struct Opened {
     pub truncated_bytes: u64,
     /// Number of whole segments that were removed.
     pub removed_segments: usize,
+    /// Number of segments that had messages of format 0 or 1, and were rewritten.
+    pub converted_segments: usize,
+    /// Why such a segment was left as it is.
+    pub conversion_error: Option<String>,
 }
 
 /// The files in a partition's directory, by kind.
@@ -83,6 +88,11 @@ impl Log {
         let folder = Folder::new(Arc::clone(&options.file_system), options.directory.clone());
         let mut names = names(&folder)?;
         if finish_swaps(&folder, &names)? {
+            names = self::names(&folder)?;
+        }
+        let mut opened = Opened::default();
+        let had_messages = legacy_segments::convert(&folder, &names, &options, &mut opened)?;
+        if had_messages {
             names = self::names(&folder)?;
         }
         let listing = DirectoryListing::of(&names);
@@ -143,10 +153,12 @@ impl Log {
             random: Random::new(options.seed),
         };
         log.read_segment_sizes(&listing, options.now_ms)?;
-        if damaged_epochs && (options.clean || log.recovery_point > log.first_segment_base()) {
+        if had_messages {
+            log.finish_conversion(opened.conversion_error.is_none())?;
+        } else if damaged_epochs && (options.clean || log.recovery_point > log.first_segment_base()) {
             log.rebuild_epochs()?;
         }
-        let opened = log.recover(&listing, &options)?;
+        log.recover(&listing, &options, &mut opened)?;
         if log.is_tiered() {
             log.find_tiered_start(damaged_epochs);
         }
@@ -213,7 +225,7 @@ impl DirectoryListing {
 }
 
 /// The names of the files in the log's directory.
-fn names(folder: &Folder) -> Result<Vec<String>> {
+pub(super) fn names(folder: &Folder) -> Result<Vec<String>> {
     let entries = folder.file_system.read_directory(&folder.path).at_path(|| folder.path.clone())?;
     Ok(entries.into_iter().map(|entry| entry.name).collect())
 }

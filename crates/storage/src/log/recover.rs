@@ -15,11 +15,15 @@ use super::open::{DirectoryListing, LogOptions, Opened};
 use crate::error::{AtPath, Error, Result, had_resources};
 use crate::names::LOG;
 use crate::producer::CompletedTransaction;
-use crate::segment::{Folder, OLD_FORMAT, Scan, Scanned, Segment, Window};
+use crate::segment::{Folder, Scan, Scanned, Segment, Window};
 
 impl Log {
-    pub(super) fn recover(&mut self, listing: &DirectoryListing, options: &LogOptions) -> Result<Opened> {
-        let mut opened = Opened::default();
+    pub(super) fn recover(
+        &mut self,
+        listing: &DirectoryListing,
+        options: &LogOptions,
+        opened: &mut Opened,
+    ) -> Result<()> {
         let now_ms = options.now_ms;
         let earlier_uncertain_offset = self.read_uncertain_offset(listing, options.recovery_point)?;
         if options.clean {
@@ -31,7 +35,7 @@ impl Log {
         } else {
             let is_recovery_point_known =
                 options.recovery_point.is_some() && earlier_uncertain_offset.is_none();
-            self.recover_unsynced(listing, is_recovery_point_known, now_ms, &mut opened)?;
+            self.recover_unsynced(listing, is_recovery_point_known, now_ms, opened)?;
         }
         if self.end_offset < options.start_offset {
             self.truncate_fully_and_start_at(options.start_offset, now_ms)?;
@@ -53,7 +57,7 @@ impl Log {
         self.drop_passed_uncertain_offset();
         self.update_uncertain_offset_file(listing)?;
         self.segments.iter_mut().for_each(|segment| segment.close());
-        Ok(opened)
+        Ok(())
     }
 
     /// After a clean shutdown: finds the end of the active segment, and rebuilds indexes that were removed.
@@ -336,7 +340,9 @@ impl Log {
         loop {
             let header = match scan.batch_at(position).at_path(|| path.clone())? {
                 Scanned::Batch(header) => header,
-                Scanned::OldFormat => return Err(Error::unreadable(&path, OLD_FORMAT)),
+                Scanned::OldFormat(_) => {
+                    return Err(Error::unreadable(&path, self.folder.request_conversion()));
+                }
                 Scanned::End | Scanned::Damaged(_) => break,
             };
             let fits = header.base_offset() >= self.end_offset.max(base)

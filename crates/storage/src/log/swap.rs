@@ -74,7 +74,7 @@ fn fail_directory(error: Error) -> Error {
     }
 }
 
-fn rename(folder: &Folder, base: Offset, suffix: &str, from: &str, to: &str) -> Result<()> {
+pub(super) fn rename(folder: &Folder, base: Offset, suffix: &str, from: &str, to: &str) -> Result<()> {
     let [from, to] = [from, to].map(|stage| folder.file_path(base, &format!("{suffix}{stage}")));
     folder.file_system.rename(&from, &to).at_path(|| from)
 }

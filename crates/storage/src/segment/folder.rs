@@ -62,6 +62,13 @@ impl Folder {
         }
     }
 
+    /// Has the log's old messages converted when it is opened next, and returns the text of the error until then.
+    pub(crate) fn request_conversion(&self) -> &'static str {
+        // After a failure, the next read of an old message tries again.
+        let _ = self.file_system.open(&self.path.join(names::CONVERSION_PENDING), OpenMode::CreateOrOpen);
+        super::OLD_FORMAT
+    }
+
     /// Removes the file if it exists.
     pub(crate) fn remove(&self, base: Offset, suffix: &str) -> Result<()> {
         let path = self.file_path(base, suffix);

@@ -3,8 +3,8 @@
 use std::io::IoSlice;
 use std::sync::Arc;
 
-use crc_fast::CrcAlgorithm::Crc32IsoHdlc;
 use platform::File;
+use records::legacy::{Message, message_size};
 use records::{Batch, BatchError, HEADER_SIZE, Header};
 
 use crate::error::is_disk_full;
@@ -107,7 +107,7 @@ pub(crate) fn rewrite(file: &Arc<dyn File>, bytes: &[u8], position: u64) -> std:
 }
 
 /// The error text for records of old Kafka versions.
-pub(crate) const OLD_FORMAT: &str = "message format 0 or 1 is not supported";
+pub(crate) const OLD_FORMAT: &str = "messages of format 0 or 1 are not converted yet";
 
 /// The result of a scan at one position.
 pub(crate) enum Scanned<'a> {
@@ -119,7 +119,7 @@ pub(crate) enum Scanned<'a> {
     /// Bytes that are not a batch, or an incomplete or damaged batch.
     Damaged(String),
     /// A record of message format 0 or 1 with the right checksum.
-    OldFormat,
+    OldFormat(Message<'a>),
 }
 
 pub(crate) struct Scan<'w> {
@@ -142,7 +142,7 @@ impl Scan<'_> {
         let size = match Header::parse(bytes) {
             Ok(Some(header)) => header.size() as u64,
             Ok(None) => return Ok(Scanned::Damaged("the batch header is cut off".into())),
-            Err(error @ BatchError::OldMagic(_)) => return self.check_old_format(position, &error),
+            Err(BatchError::OldMagic(_)) => return self.old_message_at(position),
             Err(error) => return Ok(Scanned::Damaged(error.to_string())),
         };
         if size > left || size > BATCH_MAX {
@@ -175,23 +175,17 @@ impl Scan<'_> {
         Ok(bytes.get(..size).unwrap_or_default())
     }
 
-    /// Checks whether the bytes are a record of an old message format. Half-written bytes can look like such a record,
-    /// but they have no valid checksum.
-    fn check_old_format(&mut self, position: u64, error: &BatchError) -> std::io::Result<Scanned<'_>> {
+    /// Half-written bytes can look like a message of an old format, but they have no valid checksum.
+    #[cold]
+    fn old_message_at(&mut self, position: u64) -> std::io::Result<Scanned<'_>> {
         let left = self.end - position;
         let bytes = self.window.bytes_from(self.file, position, HEADER_SIZE, self.end)?;
-        let length =
-            bytes.get(8..12).and_then(|length| length.first_chunk()).map_or(0, |l| i32::from_be_bytes(*l));
-        let size = u64::try_from(length).unwrap_or(0) + 12;
-        if size <= left {
-            let bytes = self.window.bytes_from(self.file, position, size as usize, self.end)?;
-            let stored =
-                bytes.get(12..16).and_then(|crc| crc.first_chunk()).map_or(0, |c| u32::from_be_bytes(*c));
-            let content = bytes.get(16..size as usize).unwrap_or_default();
-            if crc_fast::checksum(Crc32IsoHdlc, content) as u32 == stored {
-                return Ok(Scanned::OldFormat);
-            }
-        }
-        Ok(Scanned::Damaged(error.to_string()))
+        let Some(size) = message_size(bytes).filter(|size| *size as u64 <= left) else {
+            return Ok(Scanned::Damaged("the message is cut off".into()));
+        };
+        Ok(match Message::first(self.bytes_at(position, size)?) {
+            Ok(message) => Scanned::OldFormat(message),
+            Err(error) => Scanned::Damaged(error.to_string()),
+        })
     }
 }

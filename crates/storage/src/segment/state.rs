@@ -10,7 +10,7 @@ use records::{HEADER_SIZE, Header};
 use types::Offset;
 
 use super::folder::Folder;
-use super::scan::{OLD_FORMAT, Scan, Scanned, Window};
+use super::scan::{Scan, Scanned, Window};
 use super::{OffsetIndex, TimeIndex, TransactionIndex};
 use crate::error::{AtPath, Error, ReadError, Result, had_resources};
 use crate::names::LOG;
@@ -298,8 +298,9 @@ impl Segment {
                         path().display()
                     )));
                 }
-                Scanned::OldFormat => {
-                    return Err(ReadError::Corrupt(format!("{}: {OLD_FORMAT}", path().display())));
+                Scanned::OldFormat(_) => {
+                    let reason = folder.request_conversion();
+                    return Err(ReadError::Corrupt(format!("{}: {reason}", path().display())));
                 }
             }
         }

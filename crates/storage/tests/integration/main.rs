@@ -8,6 +8,7 @@ mod fuzz;
 mod gaps;
 mod golden;
 mod kept_records;
+mod legacy_segments;
 mod log;
 mod model;
 mod power;
