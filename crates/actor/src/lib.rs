@@ -15,6 +15,7 @@ pub mod dynamic_configs;
 pub mod event;
 pub mod fetch_part;
 mod invalid_request;
+pub mod legacy_clients;
 pub mod loggers;
 pub mod message;
 pub mod metrics;

@@ -225,6 +225,8 @@ pub enum Part {
     TieredStatus {
         context: RequestContext,
     },
+    /// Asks every shard for its clients with old request versions.
+    LegacyClients,
     /// Asks every shard for the sizes of its partitions.
     DescribeLogDirs(DescribeLogDirsRequest),
 }

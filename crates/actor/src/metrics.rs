@@ -9,6 +9,7 @@ use protocol::{ApiKey, ErrorCode, Response, Str};
 
 use crate::authentication::LoginCounts;
 use crate::event::ListenerId;
+use crate::legacy_clients::LegacyClients;
 use crate::response_error::first_error;
 
 /// Traffic counters for one topic, or summed over all topics.
@@ -308,6 +309,7 @@ pub struct Metrics {
     /// Tiered storage, by the name of the topic.
     pub remote: BTreeMap<Str, tiering::TopicStatistics>,
     pub quotas: BTreeMap<quota::Account, quota::Usage>,
+    pub legacy_clients: LegacyClients,
     pub telemetry: Option<telemetry::Snapshot>,
     pub purgatory_produce: u64,
     pub purgatory_fetch: u64,
@@ -355,6 +357,9 @@ impl Metrics {
         self.cleaner.add(other.cleaner);
         for (topic, statistics) in &other.remote {
             self.remote.entry(topic.clone()).or_default().add(statistics);
+        }
+        for (request, usage) in other.legacy_clients.0 {
+            self.legacy_clients.add(request, usage);
         }
         for (account, usage) in other.quotas {
             self.quotas.entry(account).or_default().add(&usage);

@@ -1,6 +1,6 @@
 //! The APIs that a listener serves and advertises in ApiVersions. Brokers and controllers each have a table of APIs. An
 //! API that is not in the table is not advertised, and a request for it closes the connection. The versions are those of
-//! Kafka 4.3, or of Kafka 4.4 in a cluster that has feature levels of that release.
+//! Kafka 4.3, or of Kafka 4.4 in a cluster that has feature levels of that release, and the older ones of Kafka 3.9.
 
 use metadata::features::Release;
 use protocol::messages::{ApiVersionsRequest, ApiVersionsResponse};
@@ -44,10 +44,15 @@ impl ServedApis {
     }
 
     pub fn versions_of(self, api_key: ApiKey) -> Versions {
-        match api_key {
+        let current = match api_key {
             ApiKey::InitProducerId if self.serves_unstable => api_key.versions(),
             _ if self.release == Release::Kafka44 => api_key.stable_versions(),
             _ => served_versions(api_key),
+        };
+        // A Kafka broker offers its clients only those versions of a forwarded request that the controller lists.
+        match self.listener == Listener::Broker || api_key.is_forwarded() {
+            true => Versions { min: api_key.oldest_version(), ..current },
+            false => current,
         }
     }
 

@@ -16,6 +16,7 @@ mod hanging;
 mod health_check;
 mod lag_findings;
 mod lags;
+mod legacy_clients;
 mod mirrors;
 mod overview;
 mod queues;
@@ -48,6 +49,7 @@ pub fn routes() -> Routes {
         .routes(routes!(brokers::broker_rows))
         .routes(routes!(brokers::broker_detail))
         .routes(routes!(brokers::quorum))
+        .routes(routes!(legacy_clients::legacy_client_rows))
         .routes(routes!(topics::topic_rows))
         .routes(routes!(topic::topic_detail))
         .routes(routes!(topic::partition_rows))

@@ -86,7 +86,7 @@ pub(super) fn unwrap(request: &EnvelopeRequest) -> Result<(Inner, Request), Erro
     let api_key = ApiKey::try_from(header.api_key).map_err(|()| ErrorCode::UnsupportedVersion)?;
     let address = read_address(&request.client_host_address);
     let address = address.filter(|_| api_key.is_forwarded()).ok_or(ErrorCode::InvalidRequest)?;
-    if !api_key.stable_versions().contains(header.api_version) {
+    if !api_key.stable_versions().contains(header.api_version) && !api_key.is_legacy(header.api_version) {
         return Err(ErrorCode::UnsupportedVersion);
     }
     let decoded = Request::decode(api_key, header.api_version, &mut reader);

@@ -22,7 +22,9 @@ pub(crate) fn forward_as(
     request: Request,
     wait: impl FnOnce(Call) -> ControllerWait,
 ) -> Answer {
-    let Some(context) = broker.requests.context(&call) else { return Answer::Close };
+    let Some(mut context) = broker.requests.context(&call) else { return Answer::Close };
+    // The controller may be Kafka 4 or an older Barnabas. Their oldest versions can express every earlier one.
+    context.api_version = context.api_version.max(call.api_key.versions().min);
     broker.controller.send(turn, context, request, wait(call));
     Answer::Later
 }

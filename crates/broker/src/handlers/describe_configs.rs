@@ -12,7 +12,7 @@ use protocol::Response;
 use protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use protocol::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResult};
 
-use super::{Broker, share_activity, tiered_status};
+use super::{Broker, shard_status, share_activity};
 use crate::runtime::{Answer, Turn};
 
 /// A read-only config of a broker, for health checks. It is returned only when it is asked for alone, once for each
@@ -35,8 +35,8 @@ pub(crate) fn handle(
     call: Call,
     mut request: DescribeConfigsRequest,
 ) -> Answer {
-    if let Some(resource) = tiered_status::asked_for(&request) {
-        return tiered_status::handle(broker, turn, call, resource);
+    if let Some(resource) = shard_status::asked_for(&request) {
+        return shard_status::handle(broker, turn, call, resource);
     }
     let mut refused = Vec::new();
     request.resources.retain(|resource| {

@@ -12,9 +12,10 @@ use actor::message::{Message, Part, PartReply, WorkId};
 use coordinator::transaction::cut::PINNED_READER;
 use protocol::messages::fetch_request::FetchRequest;
 use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, NodeEndpoint};
-use protocol::{ErrorCode, Response};
+use protocol::{ApiKey, ErrorCode, Response};
 use types::TopicIdPartition;
 
+use super::fetching::legacy;
 use super::fetching::limit::keep_within_limit;
 use super::fetching::read::{ServedElsewhere, count_read};
 use super::fetching::sessions::{Answered, FetchKind, SessionRequest};
@@ -53,7 +54,10 @@ pub(crate) struct FetchWait {
     pub(super) expired: bool,
 }
 
-pub(crate) fn handle(broker: &mut Broker, turn: &mut Turn, call: Call, request: FetchRequest) -> Answer {
+pub(crate) fn handle(broker: &mut Broker, turn: &mut Turn, call: Call, mut request: FetchRequest) -> Answer {
+    if ApiKey::Fetch.is_legacy(call.api_version) {
+        legacy::adapt_request(&mut request, call.api_version, turn.random);
+    }
     let replica_id = replica_id(&call, &request);
     let max_bytes = request.max_bytes.min(broker.cluster.node.settings.fetch_max_bytes).max(0);
     let finds_nearest = broker.cluster.node.settings.replica_selector_rack_aware && replica_id < 0;

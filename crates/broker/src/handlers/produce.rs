@@ -8,11 +8,12 @@ use actor::call::Call;
 use actor::event::ShardId;
 use actor::message::{Part, PartReply, PartitionPlace, ProduceItem, ProducePart, TransactionalProducer};
 use actor::metrics::TopicCounts;
+use bytes::Bytes;
 use mirror_rules::command::ACKS as MIRROR_ACKS;
 use protocol::messages::produce_request::{ProduceRequest, TopicProduceData};
 use protocol::messages::produce_response::{PartitionProduceResponse, ProduceResponse, TopicProduceResponse};
-use protocol::{ErrorCode, Response};
-use records::Header;
+use protocol::{ApiKey, ErrorCode, Response};
+use records::{Header, legacy};
 use types::{Offset, TopicIdPartition, Uuid};
 
 use super::Broker;
@@ -79,7 +80,10 @@ pub(crate) fn handle(
             let mut answer = empty_produce_result(data.index);
             let partition = topic_id.map(|topic_id| TopicIdPartition { topic_id, partition: data.index });
             let done = partition.and_then(|partition| {
-                let records = data.records.unwrap_or_default();
+                let mut records = data.records.unwrap_or_default();
+                if ApiKey::Produce.is_legacy(call.api_version) && legacy::is_legacy(&records) {
+                    records = up_convert(turn, &records)?;
+                }
                 let item = ProduceItem { place: (t as u32, p as u32), partition, records };
                 progress.append_or_pass_on(broker, turn, item)
             });
@@ -94,6 +98,15 @@ pub(crate) fn handle(
         response.responses.push(TopicProduceResponse { name, topic_id, partition_responses });
     }
     progress.finish(broker, turn, call, response)
+}
+
+/// Comes before all other checks of the records, so those need to know only format 2.
+#[cold]
+fn up_convert(turn: &mut Turn, messages: &[u8]) -> Result<Bytes, ErrorCode> {
+    legacy::convert_produced(messages, turn.now.wall_ms, legacy::CONVERTED_BYTES_MAX).map_err(|refusal| {
+        turn.metrics.all_topics.failed_produce_requests += 1;
+        storage::AppendError::from(refusal).error_code()
+    })
 }
 
 /// Returns the id of the topic if the client may write to it. A client that may not write gets the same error for a
@@ -367,6 +380,13 @@ pub(crate) fn finish(broker: &mut Broker, call: &Call, acks: i16, mut response: 
     }
     if call.api_version >= 10 {
         name_leaders(broker, call, &mut response);
+    } else if call.api_version <= 3 {
+        // Such a client may not know this error, and would not retry.
+        for answer in response.responses.iter_mut().flat_map(|topic| &mut topic.partition_responses) {
+            if answer.error_code == ErrorCode::KafkaStorageError.code() {
+                answer.error_code = ErrorCode::NotLeaderOrFollower.code();
+            }
+        }
     }
     Answer::Response(Response::Produce(response))
 }

@@ -53,6 +53,8 @@ pub(crate) fn find_offset(
     // leader's epoch.
     let is_uncertain = wanted.is_client && !partition.replica.has_reached_epoch_start();
     let not_available = match wanted.api_version {
+        // These clients retry only after this error.
+        0 => ErrorCode::NotLeaderOrFollower,
         5.. => ErrorCode::OffsetNotAvailable,
         _ => ErrorCode::LeaderNotAvailable,
     };
@@ -63,6 +65,12 @@ pub(crate) fn find_offset(
         LATEST if is_uncertain => Err(not_available),
         LATEST => Ok(Some((-1, end, leader_epoch))),
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(remote.filter(|(_, offset, _)| *offset < end)),
+        // Version 0 wants an offset before that time, also among records that have no timestamps.
+        timestamp if wanted.api_version == 0 => {
+            let stored = &partition.log.stored;
+            let offset = stored.offset_written_before(timestamp).map_err(|_| ErrorCode::KafkaStorageError)?;
+            Ok(Some((-1, offset.min(end), leader_epoch)))
+        }
         timestamp => {
             let found = match timestamp {
                 _ if remote.is_some() => remote,

@@ -12,6 +12,8 @@ use crate::subsystems::cleaner::Cleaner;
 
 pub(super) fn on_read_metrics(broker: &mut Broker, turn: &mut Turn, cleaner: &Cleaner) {
     broker.coordinators.collect_group_counts(turn);
+    let now_ms = turn.now.wall_ms;
+    turn.metrics.legacy_clients.expire(now_ms);
     let mut metrics = turn.metrics.clone();
     let lost = broker.logs.failed_directories().len() + broker.cluster.node.unusable_log_directories.len();
     metrics.offline_log_directories = lost as u64;

@@ -12,7 +12,7 @@ fn table(served: impl Iterator<Item = (ApiKey, Versions)>) -> String {
     let mut text =
         String::from("| Key | API | Versions | With the levels of Kafka 4.4 |\n|---|---|---|---|\n");
     for (api_key, versions) in served {
-        let before = api_key.previous_stable_versions();
+        let before = Versions { min: versions.min, ..api_key.previous_stable_versions() };
         let usual = if before.max < 0 { "none".to_owned() } else { before.to_string() };
         let newer = if versions == before { String::new() } else { versions.to_string() };
         let _ = writeln!(text, "| {} | {} | {usual} | {newer} |", api_key.code(), api_key.name());
@@ -25,7 +25,7 @@ fn document_lists_all_served_apis() {
     let text = format!(
         "# Protocol APIs\n\n\
          The listeners serve these APIs of Kafka 4.3, and [at higher feature levels](differences-from-kafka.md#kafka-44) those of 4.4.\n\
-         Any other request closes the connection. Produce is advertised from version 0, which older clients look for, but refused below 3.\n\n\
+         They also serve the versions that [old clients](../guides/old-clients.md) need. Any other request closes the connection.\n\n\
          ## Listeners of brokers\n\n{}\n## Listeners of controllers\n\n{}",
         table(broker::served()),
         table(quorum::served())

@@ -154,13 +154,15 @@ fn logs_without_a_topic_id_are_renamed() {
     }
 }
 
-/// The log is unreadable because its records use an unsupported message format.
+/// The log is unreadable because its message of format 0 claims to be compressed, and is not.
 #[test]
 fn unreadable_log_is_deleted_with_its_topic() {
     let (mut node, old) = with_records(1);
     let mut message = vec![0; 100];
     message[11] = 88;
-    message[12..16].copy_from_slice(&0x74ccea76_u32.to_be_bytes());
+    message[17] = 1;
+    message[25] = 74;
+    message[12..16].copy_from_slice(&0x7cfaa8f9_u32.to_be_bytes());
     let path = format!("/data/t-0/{:020}.log", 0);
     node.files.write_atomically(path.as_ref(), &message).unwrap();
     node.files.sync_directory("/data/t-0".as_ref()).unwrap();

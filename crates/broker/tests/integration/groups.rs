@@ -428,3 +428,15 @@ fn refused_joins_have_no_protocol_and_sync_requires_one() {
         }
     }
 }
+
+/// sarama commits in version 1, which has a timestamp between the offset and the metadata.
+#[test]
+fn a_commit_of_version_1_is_stored() {
+    let (mut node, connection) = ready(1);
+    let body = b"\0\x01g\xff\xff\xff\xff\0\0\0\0\0\x01\0\x01t\0\0\0\x01\0\0\0\x02\
+                 \0\0\0\0\0\0\0\x2a\xff\xff\xff\xff\xff\xff\xff\xff\0\x04note";
+    let request: OffsetCommitRequest = protocol::Message::from_bytes(Bytes::from_static(body), 1).unwrap();
+    assert_eq!(request.topics[0].partitions[0].committed_metadata.as_deref(), Some("note"));
+    node.call(connection, 1, request);
+    assert_eq!(committed(&mut node, connection, &["g"]), [("g".to_owned(), 0, 42)]);
+}

@@ -129,7 +129,7 @@ fn api_versions_lists_served_apis_and_answers_unknown_versions() {
     };
     for (key, expected) in [
         (0, Some((0, 13))),
-        (1, Some((4, 18))),
+        (1, Some((0, 18))),
         (18, Some((0, 4))),
         (22, Some((0, 5))),
         (24, Some((0, 5))),

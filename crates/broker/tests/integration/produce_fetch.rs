@@ -1,5 +1,6 @@
 //! Produce, Fetch and ListOffsets as encoded frames, with one shard and with three.
 
+mod legacy;
 mod sessions;
 mod validation;
 

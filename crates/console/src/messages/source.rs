@@ -11,6 +11,7 @@ use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::{ApiKey, ErrorCode, Str};
 use records::Batch;
+use records::legacy::{FIRST_EPOCH, convert_fetched};
 use tokio::time::{Instant, sleep};
 
 use super::walk::Fetched;
@@ -183,7 +184,7 @@ impl Source {
         let data =
             response.responses.into_iter().flat_map(|topic| topic.partitions).next().unwrap_or_default();
         Error::check(data.error_code, None)?;
-        let bytes = data.records.bytes().unwrap_or_default();
+        let bytes = convert_fetched(data.records.bytes().unwrap_or_default(), FIRST_EPOCH);
         match Batch::first(&bytes) {
             Ok(Some(_)) => Ok(Fetched { bytes, aborted: data.aborted_transactions.unwrap_or_default() }),
             Ok(None) => {

@@ -7,6 +7,7 @@ mod cleaner;
 mod client_telemetry;
 mod cluster;
 mod events;
+mod legacy_clients;
 mod logins;
 mod mirrors;
 mod names;
@@ -66,6 +67,7 @@ impl Scrape {
         tiered_storage::write(&self.metrics.remote, out)?;
         cluster::write(self, out)?;
         certificates::write(&self.certificates, out)?;
+        legacy_clients::write(&self.metrics.legacy_clients, out)?;
         quotas::write(&self.metrics.quotas, out)?;
         if let Some(snapshot) = &self.metrics.telemetry {
             client_telemetry::write(snapshot, out)?;

@@ -54,6 +54,14 @@ fn scrape() -> Scrape {
     metrics
         .quotas
         .insert(account, quota::Usage { rate: 1024.0, throttles: 2, throttle_ms: 50, balance: 0.0 });
+    let request = actor::legacy_clients::LegacyRequest {
+        client_id: "sarama".into(),
+        principal: "User:shop".into(),
+        host: [10, 0, 0, 7].into(),
+        api_key: ApiKey::OffsetCommit,
+        version: 1,
+    };
+    metrics.legacy_clients.add(request, actor::legacy_clients::Usage { count: 3, last_seen_ms: 0 });
     metrics.telemetry = Some(telemetry::Snapshot {
         instances: vec![pushed("a").into(), pushed("b").into()],
         ..Default::default()

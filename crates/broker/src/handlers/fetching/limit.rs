@@ -27,12 +27,7 @@ fn shorten(outcome: &mut PartitionFetchResult, limit: u64, needs_whole_batches: 
         *outcome = PartitionFetchResult::failed(ErrorCode::ReplicaNotAvailable);
         return;
     }
-    let parts = match std::mem::take(&mut outcome.records) {
-        Records::Empty | Records::Null => Vec::new(),
-        Records::Bytes(bytes) => vec![RecordsPart::Bytes(bytes)],
-        Records::File(slice) => vec![RecordsPart::File(slice)],
-        Records::Many(parts) => parts,
-    };
+    let parts = into_parts(std::mem::take(&mut outcome.records));
     outcome.size = 0;
     if limit == 0 {
         return;
@@ -43,6 +38,15 @@ fn shorten(outcome: &mut PartitionFetchResult, limit: u64, needs_whole_batches: 
     let is_large = first > limit / 2;
     outcome.size = if needs_whole_batches && is_large { first } else { limit };
     outcome.records = prefix(&parts, outcome.size);
+}
+
+pub(super) fn into_parts(records: Records) -> Vec<RecordsPart> {
+    match records {
+        Records::Empty | Records::Null => Vec::new(),
+        Records::Bytes(bytes) => vec![RecordsPart::Bytes(bytes)],
+        Records::File(slice) => vec![RecordsPart::File(slice)],
+        Records::Many(parts) => parts,
+    }
 }
 
 /// The read has just found this batch, so its header is in the page cache. `None` if it has been truncated since.

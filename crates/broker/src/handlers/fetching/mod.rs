@@ -1,5 +1,6 @@
 //! What the Fetch handlers share: reads, size limits, sessions, and watches on partitions.
 
+pub(crate) mod legacy;
 pub(crate) mod limit;
 pub(crate) mod read;
 pub(crate) mod replica_sessions;

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use actor::event::ShardId;
+use actor::event::{Effect, ShardId};
 use actor::fetch_part::{FetchConditions, PartitionFetch, PartitionFetchResult};
 use actor::metrics::TopicCounts;
-use protocol::ErrorCode;
+use protocol::{ApiKey, ErrorCode};
 use types::{NodeId, Offset, TopicIdPartition};
 
 use crate::cluster::Cluster;
@@ -21,7 +21,22 @@ pub(crate) type ServedElsewhere = BTreeMap<ShardId, Vec<(TopicIdPartition, Topic
 
 impl Broker {
     /// Reads records within `budget`, and subtracts their size from it.
+    #[inline]
     pub(crate) fn read_partition(
+        &mut self,
+        turn: &mut Turn,
+        id: &TopicIdPartition,
+        item: &PartitionFetch,
+        conditions: &FetchConditions,
+        budget: &mut ReadBudget,
+    ) -> PartitionFetchResult {
+        match ApiKey::Fetch.is_legacy(conditions.api_version) {
+            true => self.read_messages(turn, id, item, conditions, budget),
+            false => self.read_batches(turn, id, item, conditions, budget),
+        }
+    }
+
+    pub(super) fn read_batches(
         &mut self,
         turn: &mut Turn,
         id: &TopicIdPartition,
@@ -99,9 +114,23 @@ impl Broker {
             {
                 failed_read(&self.cluster, id, ErrorCode::NotLeaderOrFollower)
             }
+            Err(error @ ErrorCode::CorruptMessage) => {
+                let cause =
+                    "the segment is damaged, or has messages of format 0 or 1, which the next start converts";
+                self.warn_unreadable(turn, id, item.fetch_offset, cause);
+                PartitionFetchResult::failed(error)
+            }
             // An OFFSET_OUT_OF_RANGE response does not include the log's offsets, because clients ask for the log start
             // or end offset in a separate request.
             Err(refusal) => PartitionFetchResult::failed(refusal),
+        }
+    }
+
+    #[cold]
+    pub(super) fn warn_unreadable(&self, turn: &mut Turn, id: &TopicIdPartition, offset: i64, cause: &str) {
+        if let Some(partition) = self.partitions.get(id) {
+            let text = format!("{}: a fetch has failed at offset {offset}: {cause}", partition.name());
+            turn.effects.push(Effect::WarnAboutClient { text });
         }
     }
 

@@ -79,6 +79,10 @@ impl Broker {
             match self.requests.authenticator.next_call(turn, (id, connection), served, &self.cluster.image) {
                 None => return,
                 Some(NextCall::Handle(call, request)) => {
+                    if call.api_key.is_legacy(call.api_version) {
+                        let now_ms = turn.now.wall_ms;
+                        turn.metrics.legacy_clients.count(&call, connection, now_ms);
+                    }
                     let answer = match connection.may_have_quota && connection.is_logged_in() {
                         true => self.dispatch_metered(turn, call, request),
                         false => dispatch::dispatch(self, turn, call, request),

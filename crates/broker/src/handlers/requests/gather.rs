@@ -113,8 +113,12 @@ impl Broker {
                 let response = self.share_activity(&context, &groups);
                 self.answer_origin(turn, origin, response);
             }
+            Part::LegacyClients => {
+                let response = handlers::shard_status::legacy_clients(turn);
+                self.answer_origin(turn, origin, response);
+            }
             Part::TieredStatus { context } => {
-                let response = handlers::tiered_status::describe(self, &context);
+                let response = handlers::shard_status::tiered_topics(self, &context);
                 self.answer_origin(turn, origin, response);
             }
             Part::DescribeLogDirs(request) => {

@@ -166,6 +166,10 @@ fn replay(
     let mut next = from;
     let mut skipped = 0;
     for batch in Batches::new(bytes) {
+        // The next read begins with this message, and has the log converted.
+        if next > from && matches!(batch, Err(records::BatchError::OldMagic(_))) {
+            break;
+        }
         let replayed = batch.map_err(|error| error.to_string()).and_then(|batch| {
             skipped += replay_batch(coordinator, &batch, from)?;
             Ok(batch.next_offset())

@@ -76,6 +76,16 @@ impl LogDirectories<'_> {
         }
         match opened {
             Ok((log, opened)) => {
+                if opened.converted_segments > 0 {
+                    let segments = text::plural(opened.converted_segments, "segment");
+                    turn.log(Level::Info, format!("{partition}: converted {segments} to message format 2"));
+                }
+                if let Some(error) = &opened.conversion_error {
+                    let text = format!(
+                        "{partition}: a segment of message format 0 or 1 is unreadable until a later start converts it: {error}"
+                    );
+                    turn.log(Level::Error, text);
+                }
                 if opened.truncated_bytes > 0 || opened.removed_segments > 0 {
                     let text = format!(
                         "{partition}: recovery removed {} and {} from the end of the log",

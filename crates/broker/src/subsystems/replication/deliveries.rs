@@ -2,6 +2,7 @@
 
 use actor::event::Level;
 use protocol::Records;
+use records::legacy::FIRST_EPOCH;
 use replication::fetcher::Delivery;
 use storage::AppendError;
 use types::Offset;
@@ -72,10 +73,14 @@ impl Replication {
         high_watermark: Offset,
         log_start_offset: Offset,
     ) {
-        let bytes = records.bytes().unwrap_or_default();
+        let mut bytes = records.bytes().unwrap_or_default();
         let Some(partition) = logs.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
             return;
         };
+        // A Kafka leader sends its old segments as they are.
+        if records::legacy::is_legacy(&bytes) {
+            bytes = records::legacy::convert_fetched(bytes, partition.last_fetched_epoch().max(FIRST_EPOCH));
+        }
         let old_end = partition.log.log_end_offset();
         if !bytes.is_empty() {
             let epoch = partition.replica.leader_epoch;

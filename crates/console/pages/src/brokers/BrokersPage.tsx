@@ -23,6 +23,7 @@ import {
   Visible,
 } from "../kit";
 import { BalanceLeaders } from "./BalanceLeaders";
+import { LegacyClients } from "./LegacyClients";
 import { addressOf, DiskUse, StateBadges } from "./parts";
 import { t } from "./texts";
 
@@ -80,6 +81,7 @@ export function BrokersPage() {
         refreshMs={3000}
       />
       <QuorumCard />
+      <LegacyClients />
     </Page>
   );
 }

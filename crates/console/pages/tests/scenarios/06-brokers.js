@@ -1,8 +1,20 @@
 // The brokers, their disks, settings and versions, reached with the keyboard alone.
 
+import { once } from "node:events";
+import { connect } from "node:net";
 import { until } from "../processes.js";
 
+/** Sends ListOffsets v0 without topics, as the client `<b>old`. */
+async function sendOldRequest(address) {
+  const [host, port] = address.split(":");
+  const socket = connect(Number(port), host);
+  socket.write(Buffer.from("00000018000200000000000100063c623e6f6c64ffffffff00000000", "hex"));
+  await once(socket, "data");
+  socket.destroy();
+}
+
 export default async function ({ cluster, visit }) {
+  await sendOldRequest(cluster.nodes[1].open);
   const user = await visit();
   const { keyboard } = user.page;
   await user.go("/");
@@ -14,6 +26,7 @@ export default async function ({ cluster, visit }) {
   await keyboard.press("Enter");
   await user.row("Broker 2", cluster.nodes[1].open).waitFor();
   await user.row("Follower").waitFor();
+  await user.row("<b>old", "ListOffsets v0").waitFor();
   await user.look("brokers");
 
   const link = user.main.getByRole("link", { name: "Broker 2" });

@@ -9,6 +9,7 @@ use client::messages::FetchRequest;
 use client::messages::fetch_request::{FetchPartition, FetchTopic};
 use client::{AclOperation, Cluster, TimestampType, Uuid};
 use records::Header;
+use records::legacy::{FIRST_EPOCH, convert_fetched};
 
 use super::topics::Topic;
 use super::{allows, ask_at_most, known, now_ms};
@@ -88,7 +89,7 @@ async fn fetch(cluster: &Cluster, topic: &Topic, partition: i32, fetch_offset: i
     let request = FetchRequest { max_bytes: 1, topics, ..Default::default() };
     let response = ask_at_most(cluster, leader, &request, VERSION_WITH_NAMES).await.ok()?;
     let found = response.responses.first()?.partitions.first()?;
-    let bytes = found.records.bytes()?;
+    let bytes = convert_fetched(found.records.bytes()?, FIRST_EPOCH);
     Some(of_header(&Header::parse(&bytes).ok()??, fetch_offset))
 }
 
