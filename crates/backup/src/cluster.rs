@@ -15,6 +15,7 @@ use protocol::messages::list_offsets_request::{ListOffsetsPartition, ListOffsets
 use protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
 use protocol::messages::{CreateTopicsRequest, DescribeQuorumRequest, FetchRequest, ListOffsetsRequest};
 use protocol::{ErrorCode, Str};
+use records::legacy::{FIRST_EPOCH, convert_fetched};
 use types::NodeId;
 
 use crate::error::{Error, Result};
@@ -278,7 +279,10 @@ impl Source for LiveCluster {
             return Ok(Fetched::Diverged { epoch: diverging.epoch, end_offset: diverging.end_offset });
         }
         Ok(Fetched::Batches {
-            bytes: data.records.bytes().unwrap_or_default(),
+            bytes: convert_fetched(
+                data.records.bytes().unwrap_or_default(),
+                types::LeaderEpoch(last_epoch).max(FIRST_EPOCH),
+            ),
             log_start_offset: data.log_start_offset,
             last_stable_offset: data.last_stable_offset,
             high_watermark: data.high_watermark,

@@ -28,6 +28,10 @@ pub fn align(copy: Position, source: &SourceLog) -> Alignment {
         return Alignment::From(source.offsets.start);
     }
     let is_prefix = match source.epoch_end {
+        // A topic of message format 0 or 1 has no epochs. Its copy has the one that the conversion has given it.
+        Some(end) if end.epoch < 0 && copy.epoch == records::legacy::FIRST_EPOCH.0 => {
+            source.offsets.end >= copy.end_offset
+        }
         // The high watermark of a new leader can be too low for a while, but its epochs are right.
         Some(end) => end.epoch == copy.epoch && end.end_offset >= copy.end_offset,
         None => source.offsets.end >= copy.end_offset,

@@ -24,6 +24,8 @@ fn a_copy_continues_only_while_it_is_a_prefix() {
         (at(100, 3), 0..200, Some(at(99, 3)), Diverged),
         (at(100, 3), 0..200, Some(at(150, 2)), Diverged),
         (at(100, 3), 0..200, Some(at(-1, -1)), Diverged),
+        (at(100, 0), 0..200, Some(at(-1, -1)), From(100)),
+        (at(100, 0), 0..50, Some(at(-1, -1)), Diverged),
         (at(100, -1), 0..200, None, From(100)),
         (at(100, -1), 0..50, None, Diverged),
     ] {

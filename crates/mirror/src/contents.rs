@@ -9,6 +9,7 @@ use futures_util::{StreamExt, stream};
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use records::Batches;
+use records::legacy::{FIRST_EPOCH, convert_fetched};
 
 use crate::requests::{Asked, Results};
 
@@ -77,7 +78,7 @@ pub async fn fetch(
         let data = response.responses.into_iter().flat_map(|topic| topic.partitions).next();
         let data = data.ok_or_else(|| Error::TimedOut("a quota holds the fetch back".to_owned()))?;
         Error::check(data.error_code, None)?;
-        let bytes = data.records.bytes().unwrap_or_default();
+        let bytes = convert_fetched(data.records.bytes().unwrap_or_default(), FIRST_EPOCH);
         if !bytes.is_empty() || fetch_offset >= data.high_watermark {
             return Ok(bytes);
         }

@@ -10,6 +10,7 @@ use protocol::Str;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::{FetchRequest, FetchResponse};
 use records::Batches;
+use records::legacy::{FIRST_EPOCH, convert_fetched};
 use tokio::time::Instant;
 use types::NodeId;
 
@@ -325,7 +326,7 @@ fn add_response(verification: &Verification, broker: i32, response: FetchRespons
             };
             *data = ReplicaData {
                 high_watermark: one.high_watermark,
-                bytes: one.records.bytes().unwrap_or_default(),
+                bytes: convert_fetched(one.records.bytes().unwrap_or_default(), FIRST_EPOCH),
             };
         }
     }

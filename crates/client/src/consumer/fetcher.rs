@@ -491,7 +491,10 @@ impl Fetcher {
             self.preferred_replica.insert(partition, (NodeId(data.preferred_read_replica), until));
             return None;
         }
-        let bytes = data.records.bytes().filter(|bytes| !bytes.is_empty())?;
+        let bytes = records::legacy::convert_fetched(data.records.bytes()?, types::LeaderEpoch::NONE);
+        if bytes.is_empty() {
+            return None;
+        }
         self.nodes.get_mut(&id)?.session.last_served = Some(partition.clone());
         let aborted = committed.then(|| data.aborted_transactions.unwrap_or_default());
         self.buffered.push_back(Fetched::new(partition, fetch_offset, bytes, aborted, config.check_crcs));

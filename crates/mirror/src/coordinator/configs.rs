@@ -22,8 +22,6 @@ pub struct CopiedConfigs {
     pub values: Properties,
     /// What the source calls its defaults. The copy gets those that differ from this cluster's.
     defaults: Properties,
-    /// The source writes records in a format from before Kafka 0.11.
-    pub has_old_format: bool,
     /// The settings of the topic that this release does not have or accept.
     pub unknown: Vec<String>,
     pub is_tiered: bool,
@@ -43,8 +41,6 @@ pub fn select(configs: &[Config], settings: &Settings) -> CopiedConfigs {
         {
             copied.tiering.insert(name.to_owned(), value.to_owned());
         }
-        copied.has_old_format |= name == "message.format.version"
-            && ["0.8", "0.9", "0.10"].iter().any(|old| value.starts_with(old));
         let is_default = config.config_source == DEFAULT && !ALWAYS_COPIED.contains(&name);
         if !is_copied(name, settings) || is_default && OF_DURABILITY.contains(&name) {
             continue;

@@ -11,8 +11,9 @@ use protocol::ApiKey;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::messages::fetch_response::PartitionData;
 use protocol::messages::{FetchRequest, FetchResponse};
-use records::BatchError;
+use records::legacy::{FIRST_EPOCH, convert_fetched};
 use tokio::time::{Instant, sleep, sleep_until};
+use types::LeaderEpoch;
 
 use super::Copier;
 use super::track::{FetcherId, Track};
@@ -218,7 +219,10 @@ fn advance(track: &mut Track, data: &PartitionData) -> Result<Option<Pending>> {
     let Some(cursor) = track.cursor else { return Ok(None) };
     track.on_source_end(data.high_watermark);
     let fetched = Fetched {
-        batches: data.records.bytes().unwrap_or_default(),
+        batches: convert_fetched(
+            data.records.bytes().unwrap_or_default(),
+            LeaderEpoch(cursor.position.epoch).max(FIRST_EPOCH),
+        ),
         log_start_offset: data.log_start_offset,
         high_watermark: data.high_watermark,
     };
@@ -228,10 +232,6 @@ fn advance(track: &mut Track, data: &PartitionData) -> Result<Option<Pending>> {
             track.on_success();
             return Ok(None);
         }
-        Err(BatchError::OldMagic(_)) => refuse!(
-            "the source has records in a format from before Kafka 0.11. Wait until they expire or delete them there, \
-             or copy the topic with MirrorMaker 2"
-        ),
         Err(error) => refuse!("the source has sent a damaged batch: {error}"),
     };
     if track.missed.revives_discarded(&fetched) {

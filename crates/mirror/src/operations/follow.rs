@@ -165,7 +165,8 @@ async fn common_end(own: &Cluster, source: &Cluster, name: &TopicPartition, mut 
         let theirs = epoch_end(source, name, at.epoch).await.map_err(Error::Source)?;
         if theirs.epoch < 0 {
             refuse!(
-                "{name} has a later leader epoch than the source, so the two cannot be compared. Delete the topic"
+                "{name} has a later leader epoch than the source, or the source has message format 0 or 1, so the two \
+                 cannot be compared. Delete the topic"
             );
         }
         let ours = epoch_end(own, name, theirs.epoch).await?;

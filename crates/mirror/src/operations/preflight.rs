@@ -45,7 +45,6 @@ pub async fn preflight(
     let existing: BTreeSet<&str> = own.topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
     let wanted = found.by_name.keys().map(String::as_str).filter(|topic| settings.wants_topic(topic));
     let mut tiered = Vec::new();
-    let mut with_old_format = Vec::new();
     let mut less_durable = Vec::new();
     let [replicas_min, in_sync_min] = default_durability(destination).await;
     for (topic, configs) in source.admin.topic_configs(wanted).await.map_err(Error::Source)? {
@@ -70,9 +69,6 @@ pub async fn preflight(
                 configs.unknown.join(", ")
             ));
         }
-        if configs.has_old_format {
-            with_old_format.push(topic.clone());
-        }
         let replicas = found
             .by_name
             .get(&topic)
@@ -88,13 +84,6 @@ pub async fn preflight(
         }
         report.partition_count += found.by_name.get(&topic).map_or(0, |topic| topic.partitions.len());
         report.topics.push(topic);
-    }
-    if !with_old_format.is_empty() {
-        report.warnings.push(format!(
-            "the source writes {} in a format from before Kafka 0.11, which cannot be copied. Raise its \
-             message.format.version and let the old records expire, or use MirrorMaker 2",
-            some_of(&with_old_format)
-        ));
     }
     if !less_durable.is_empty() {
         report.warnings.push(format!(

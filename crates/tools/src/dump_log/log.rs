@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use records::control::{ControlRecord, Voter};
-use records::{Batch, Batches, Codec, Header, Record, TimestampType};
+use records::legacy::{FIRST_EPOCH, Message, convert_stored};
+use records::{Batch, Codec, Header, Record, TimestampType};
 use serde_json::{Value, json};
 
 use super::decoder::Decoder;
@@ -27,16 +28,26 @@ pub fn dump(path: &Path, parsed: &Parsed, decoder: Option<&Decoder>) -> Result<(
     let bytes = read(path, u64::try_from(max).unwrap_or(0))?;
     let print_records = parsed.has("print-data-log") || decoder.is_some();
     let deep = print_records || parsed.has("deep-iteration");
-    let mut batches = Batches::new(&bytes);
     let mut position = 0;
-    while let Some(Ok(batch)) = batches.next() {
-        say!("{}", batch_line(&batch, position));
-        position = batches.consumed();
-        if deep {
+    loop {
+        let converted;
+        let batch = if let Ok(Some(batch)) = Batch::first(&bytes[position..]) {
+            say!("{}", batch_line(&batch, position));
+            position += batch.size();
+            Ok(batch)
+        } else if let Ok(message) = Message::first(&bytes[position..]) {
+            say!("{}", message_line(&message, position));
+            position += message.size;
+            converted = convert_stored(&message, FIRST_EPOCH, UNCOMPRESSED_MAX);
+            Batch::exact(converted.as_ref().map_err(|error| ToolExit::error(error.to_string()))?)
+        } else {
+            break;
+        };
+        if deep && let Ok(batch) = batch {
             records(&batch, parsed.has("skip-record-metadata"), print_records, decoder)?;
         }
     }
-    let invalid = bytes.len() - batches.consumed();
+    let invalid = bytes.len() - position;
     if invalid > 0 && max == i64::from(i32::MAX) {
         crate::tool_exit::note_failure();
         say!("Found {invalid} invalid bytes at the end of {name}");
@@ -46,6 +57,19 @@ pub fn dump(path: &Path, parsed: &Parsed, decoder: Option<&Decoder>) -> Result<(
 
 fn time_name(header: &Header<'_>) -> &'static str {
     if header.timestamp_type() == TimestampType::LogAppendTime { "LogAppendTime" } else { "CreateTime" }
+}
+
+fn message_line(message: &Message<'_>, position: usize) -> String {
+    let Message { record: Record { offset, timestamp, .. }, magic, codec, crc, size, .. } = message;
+    let time_name = match (magic, message.has_append_time) {
+        (0, _) => "NoTimestampType",
+        (_, true) => "LogAppendTime",
+        (_, false) => "CreateTime",
+    };
+    format!(
+        "offset: {offset} position: {position} {time_name}: {timestamp} size: {size} magic: {magic} \
+         compresscodec: {codec} crc: {crc} isvalid: true"
+    )
 }
 
 fn batch_line(batch: &Batch<'_>, position: usize) -> String {
