@@ -27,6 +27,8 @@ pub use error_code::ErrorCode;
 pub use generated::api::{ApiKey, Request, Response};
 pub use generated::{data, messages};
 pub use header::{RequestHeader, ResponseHeader};
+#[doc(hidden)]
+pub use legacy::LATEST_AND_EARLIEST;
 pub use message::{ApiRequest, Message, Part};
 pub use reader::Reader;
 pub use record_set::{Records, RecordsPart};

@@ -177,7 +177,7 @@ impl Code<'_> {
         for member in plain {
             let writing = member.writing();
             let line = match (member.condition(), self.enforced(member, "")) {
-                _ if member.is_custom => format!("crate::legacy::write_{0}(w, self.{0}, v);", member.name),
+                _ if member.is_custom => format!("crate::legacy::write_{}(w, self, v);", member.name),
                 (None, _) => format!("{writing};"),
                 (Some(when), None) => format!("if {when} {{ {writing}; }}"),
                 (Some(when), Some(refusal)) => format!("if {when} {{ {writing}; }} else {refusal}"),

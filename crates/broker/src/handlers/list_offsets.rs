@@ -46,7 +46,7 @@ pub(crate) fn handle(
                 timeout_ms: request.timeout_ms,
             };
             // Kafka refuses the first copy too, but every release of Barnabas has answered it.
-            let is_repeated = !seen.insert(wanted.partition_index);
+            let is_repeated = !seen.insert(wanted.partition_index) && call.api_version > 0;
             let found = match authorized {
                 Err(error) => Err(error),
                 Ok(()) if is_repeated => Err(ErrorCode::InvalidRequest),
@@ -75,6 +75,7 @@ pub(crate) fn handle(
 fn is_known(timestamp: i64, version: i16) -> bool {
     match timestamp {
         0.. | LATEST | EARLIEST => true,
+        protocol::LATEST_AND_EARLIEST => version == 0,
         MAX_TIMESTAMP => version >= 7,
         EARLIEST_LOCAL => version >= 8,
         LATEST_TIERED => version >= 9,

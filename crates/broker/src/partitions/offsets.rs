@@ -1,8 +1,8 @@
 //! Finds an offset in a partition, by time or by one of the special timestamps of ListOffsets.
 
 use actor::message::OffsetLookup;
-use protocol::ErrorCode;
 use protocol::messages::list_offsets_response::ListOffsetsPartitionResponse;
+use protocol::{ErrorCode, LATEST_AND_EARLIEST};
 
 use super::log::Found;
 use super::partition::Partition;
@@ -62,7 +62,8 @@ pub(crate) fn find_offset(
     match wanted.timestamp {
         EARLIEST => Ok(Some((-1, start, partition.log.epoch_of(start)))),
         EARLIEST_LOCAL => Ok(Some((-1, local_start, partition.log.epoch_of(local_start)))),
-        LATEST if is_uncertain => Err(not_available),
+        LATEST | LATEST_AND_EARLIEST if is_uncertain => Err(not_available),
+        LATEST_AND_EARLIEST => Ok(Some((start.0, end, leader_epoch))),
         LATEST => Ok(Some((-1, end, leader_epoch))),
         LATEST_TIERED | EARLIEST_PENDING_UPLOAD => Ok(remote.filter(|(_, offset, _)| *offset < end)),
         // Version 0 wants an offset before that time, also among records that have no timestamps.

@@ -119,7 +119,7 @@ impl Part for DescribeConfigsResourceResult {
         w.string(&self.name);
         w.nullable_string(true, &self.value);
         w.bool(self.read_only);
-        crate::legacy::write_config_source(w, self.config_source, v);
+        crate::legacy::write_config_source(w, self, v);
         w.bool(self.is_sensitive);
         if v >= 1 { w.array(&self.synonyms, v); }
         if v >= 3 { w.i8(self.config_type); }

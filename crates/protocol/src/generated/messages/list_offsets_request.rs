@@ -88,7 +88,7 @@ impl Part for ListOffsetsPartition {
     fn write(&self, w: &mut Writer, v: i16) {
         w.i32(self.partition_index);
         if v >= 4 { w.i32(self.current_leader_epoch); }
-        crate::legacy::write_timestamp(w, self.timestamp, v);
+        crate::legacy::write_timestamp(w, self, v);
         w.tag_count(0);
     }
 }

@@ -89,7 +89,7 @@ impl Part for ListOffsetsPartitionResponse {
         w.i32(self.partition_index);
         w.i16(self.error_code);
         if v >= 1 { w.i64(self.timestamp); }
-        crate::legacy::write_offset(w, self.offset, v);
+        crate::legacy::write_offset(w, self, v);
         if v >= 4 { w.i32(self.leader_epoch); }
         w.tag_count(0);
     }

@@ -112,7 +112,7 @@ impl Part for OffsetCommitRequestPartition {
 
     fn write(&self, w: &mut Writer, v: i16) {
         w.i32(self.partition_index);
-        crate::legacy::write_committed_offset(w, self.committed_offset, v);
+        crate::legacy::write_committed_offset(w, self, v);
         if v >= 6 { w.i32(self.committed_leader_epoch); }
         w.nullable_string(true, &self.committed_metadata);
         w.tag_count(0);
