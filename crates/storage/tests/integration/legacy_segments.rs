@@ -2,7 +2,8 @@
 
 use std::path::PathBuf;
 
-use platform::{Fault, FileSystem, MemoryFileSystem};
+use platform::memory::Fault;
+use platform::{FileSystem, MemoryFileSystem};
 use records::legacy::DownConverter;
 use records::{BatchBuilder, BatchOptions};
 use storage::{Log, LogOptions};
