@@ -1,7 +1,7 @@
 //! Encodes the JSON of keys and values with their schemas.
 
 use barnabas_schema_client::{self as registry, Format, Registered, Registry, Schema, SchemaId, Strategy};
-use serde_json::Value;
+use serde_json::{Number, Value};
 
 use crate::error::excerpt;
 use crate::json_text::{members, without_zero_fractions};
@@ -82,10 +82,11 @@ impl Encoder {
 #[derive(Clone, Copy)]
 pub(crate) enum Rounding<'a> {
     Allowed,
-    /// A changed whole part is an error, and a changed fraction is a warning.
+    /// A warning. If `is_strict`, losing more than decimal places is an error.
     Reported {
         line: usize,
         warnings: &'a Warnings,
+        is_strict: bool,
     },
 }
 
@@ -103,16 +104,17 @@ pub(crate) fn encode_readable(
         schema.encode_readable(&json, message)
     });
     let bytes = encoded.map_err(|error| Error::Schema(error.to_string()))?;
-    if let Rounding::Reported { line, warnings } = rounding
+    if let Rounding::Reported { line, warnings, is_strict } = rounding
         && schema.format() != Format::Json
         && rounding::may_round(json)
         && let Ok(decoded) = schema.decode_readable(&bytes, message)
     {
         warn_of_epoch_unit(json, &decoded, line, warnings);
         let Some((given, stored)) = rounding::find(json, &decoded, is_rounded) else { return Ok(bytes) };
-        let is_wrong =
-            |given: &str, stored: &_| is_rounded(given, stored) && changes_whole_part(given, stored);
-        if let Some((given, stored)) = rounding::find(json, &decoded, is_wrong) {
+        let is_wrong = |given: &str, stored: &Number| {
+            is_rounded(given, stored) && (changes_whole_part(given, stored) || stored.as_f64() == Some(0.0))
+        };
+        if is_strict && let Some((given, stored)) = rounding::find(json, &decoded, is_wrong) {
             return Err(Error::Schema(format!(
                 "{} would be rounded to {stored}. Give its field a wider type, or add --allow-rounding",
                 excerpt(given)
@@ -121,8 +123,9 @@ pub(crate) fn encode_readable(
         warn_once!(
             warnings,
             "Line {line}: {} is stored as {stored}, the nearest number of its floating-point type, and later lines \
-             may lose decimal places too. --allow-rounding turns this warning off.",
-            excerpt(given)
+             may lose decimal places too.{}",
+            excerpt(given),
+            if is_strict { " --allow-rounding turns this warning off." } else { "" }
         );
     }
     Ok(bytes)

@@ -56,7 +56,11 @@ impl Import {
             return pass.finish();
         }
         let mut text = TextReader::new(input, self.plan.encoding, self.text_bytes_max());
-        let is_dump = self.plan.options.format.is_none() && sniff::begins_dump(text.ahead()?) == Some(true);
+        let options = &self.plan.options;
+        // An empty dump has no mark.
+        let is_expected =
+            options.keep_partitions || options.timestamps.is_some() || !options.from_topic.is_empty();
+        let is_dump = options.format.is_none() && sniff::begins_dump(text.ahead()?).unwrap_or(is_expected);
         let mut pass = Pass::start(self, if is_dump { Format::Dump } else { self.plan.format }, sink)?;
         match pass.format {
             Format::Lines | Format::Binary => pass.lines(&mut || text.next_line())?,
@@ -105,7 +109,7 @@ impl Import {
         if self.plan.options.allow_rounding {
             Rounding::Allowed
         } else {
-            Rounding::Reported { line, warnings: &self.warnings }
+            Rounding::Reported { line, warnings: &self.warnings, is_strict: self.plan.refuses_rounding }
         }
     }
 

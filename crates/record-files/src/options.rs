@@ -59,6 +59,8 @@ pub struct Plan {
     pub(crate) time_zone: Option<TimeZone>,
     pub(crate) epoch_places: Option<usize>,
     pub(crate) timestamps: Timestamps,
+    /// False for callers that have no `--allow-rounding`. They get a warning instead.
+    pub refuses_rounding: bool,
 }
 
 impl Plan {
@@ -104,6 +106,7 @@ impl Plan {
                 Some("now") => Timestamps::Now,
                 Some(_) => return Err(Error::input("--timestamps must be keep or now")),
             },
+            refuses_rounding: true,
             options,
         })
     }

@@ -7,8 +7,8 @@ use crate::json_text::members;
 
 /// A `float` keeps this many significant digits of any number.
 const FLOAT_DIGITS: usize = 6;
-/// Below this, a `float` keeps the whole part of any number.
-const FLOAT_WHOLE_MAX: f64 = 8_388_608.0;
+/// Below this, a whole part changes only by a small carry, as from 0.99999999 to 1.
+const FLOAT_WHOLE_MAX: f64 = 1_000_000.0;
 
 /// A number as its significant digits, and the place of the decimal point among them.
 #[derive(Default, PartialEq)]

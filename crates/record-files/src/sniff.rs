@@ -22,6 +22,7 @@ pub fn begins_dump(start: &[u8]) -> Option<bool> {
 
 /// Refuses a first line that clearly begins another format. Its lines would be records that no program can read.
 pub fn check_first_line(line: &[u8], fields: &Fields) -> Result<(), Error> {
+    check_complete(line)?;
     let line = line.trim_ascii();
     if matches!(line, b"{" | b"[" | b"[{") {
         return Err(Error::input(
@@ -63,11 +64,14 @@ pub fn warn_of_table(first: &[u8], second: &[u8], warnings: &Warnings) {
 /// Warns if the value is a record with its position, as `consume`, the console, rpk and kcat export it.
 pub fn warn_of_export(value: &[u8], warnings: &Warnings) {
     let Some(fields) = members(value) else { return };
-    let has = |name: &str| fields.contains_key(name);
+    let has = |name: &str| fields.keys().any(|field| field.eq_ignore_ascii_case(name));
     let remedy = if has("barnabas_dump") {
         "use --format dump"
-    } else if has("partition") && has("offset") && ["topic", "timestamp", "time"].into_iter().any(has) {
-        "export them as a dump: barnabas consume TOPIC --format dump"
+    } else if (has("partition") || has("partitionId"))
+        && has("offset")
+        && ["topic", "timestamp", "time", "key"].into_iter().any(has)
+    {
+        "export them as a dump, with the console's Download or with barnabas consume TOPIC --format dump"
     } else {
         return;
     };

@@ -15,7 +15,8 @@ const REQUEST_BYTES_MAX: usize = 100 << 20;
 /// Room for what a request has besides its one record.
 const OVERHEAD_BYTES: usize = 4096;
 const RECORD_BYTES_MAX: usize = REQUEST_BYTES_MAX - 2 * OVERHEAD_BYTES;
-const DAY_MS: i64 = 86_400_000;
+/// Hardly any topic has a shorter retention.
+const RECENT_MS: i64 = 60_000;
 
 /// The topic of an import.
 pub struct Target {
@@ -123,13 +124,12 @@ impl Target {
                  retention.ms, or add --timestamps now. --timestamps keep writes it anyway"
             )));
         }
-        if self.configs.is_empty() && age_ms > DAY_MS {
+        if self.configs.is_empty() && age_ms > RECENT_MS {
             warn_once!(
                 warnings,
-                "The dump has records that are {} old, and the topic's retention.ms cannot be read, which needs the \
-                 permission DescribeConfigs. If it is shorter, they can be deleted at once. --timestamps now or \
-                 --timestamps keep turns this warning off.",
-                text::plural((age_ms / DAY_MS) as usize, "day")
+                "The records keep their old timestamps, and the topic's retention.ms cannot be read, which needs the \
+                 permission DescribeConfigs. If they are older than that, they can be deleted at once. --timestamps now or \
+                 --timestamps keep turns this warning off."
             );
         }
         Ok(())

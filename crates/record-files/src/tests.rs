@@ -165,7 +165,12 @@ fn no_row_is_dropped_by_a_guess() {
     for (text, error) in [
         ("tags\na;b\nc;d", "--header-line 2"),
         ("name\nSmith, John\nDoe, Jane", "--header-line 2"),
-        ("price\n1,5\n2,5", "line 2: the row has 2 cells"),
+        ("price\n1,5\n2,5", "--header-line 2"),
+        ("Amount\n1,234,567\n2,345,678", "--header-line 2"),
+        ("name,\nAnn,\nBob,late\nCy,", "--header-line 3"),
+        ("Name\nAnn\nBob\nSmith,John\nDoe,Jane", "--header-line 4"),
+        ("Full name\nAnn Lee\nSmith;John\nDoe;Jane", "--header-line 3"),
+        (",north\n2019,1", "column 1 has a value, but no name"),
         ("1,tea\n2,milk", "seems to be data"),
         ("n,s\r\n1,\"a\r\n\"\r\n2", "line 4: the row has 1 cell, and the header has 2"),
         ("s\na\nb,c", "line 3: the row has 2 cells"),
@@ -178,7 +183,27 @@ fn no_row_is_dropped_by_a_guess() {
     ] {
         csv.refuses(text, error);
     }
+    csv.gives("a,b\nERROR: This file is incomplete,1", 1, "ERROR", "");
+    Setup::default().refuses("ERROR: This file is incomplete. Down.", "the download");
     csv.refuses(b"a,b\n1,2\n\xe9,3", "line 3: a character is not UTF-8");
+}
+
+#[test]
+fn unusual_headers_are_read_with_a_warning() {
+    for (text, count, part, warning) in [
+        ("Report\n2019;2020\n1;2\n3;4", 2, r#"{"2019":"1","#, "Line 2"),
+        ("report\n2019,2020\n1,2", 1, r#"{"2019":"1","#, "Line 2"),
+        ("Sales\nRegion\nRegion;Total\nN;1", 1, r#"{"Region":"N","#, "Line 3"),
+        ("Staff list\nname;city\nAnn;Rome", 1, r#"{"name":"Ann","#, "Line 2"),
+        ("Report\nMay 2026\nname;city\nAnn;Rome\nBob;Oslo", 2, r#"{"name":"Ann","#, "Line 3"),
+        ("2024,total\n1,2", 1, r#"{"2024":"1","#, "has a number"),
+        ("1,2,label\n2,3,a", 1, r#"{"1":"2","#, "has a number"),
+        ("2026-01-01,ann\n2026-01-02,bob", 1, "bob", "has a number"),
+        (",a\n1899,x\n1900,y", 2, r#"{"a":"y"}"#, "pandas"),
+        ("Key,partitionID,Offset\na,0,1", 1, "Offset", "Download"),
+    ] {
+        Setup::of("csv").gives(text, count, part, warning);
+    }
 }
 
 #[test]
@@ -194,6 +219,11 @@ fn cells_get_the_types_of_the_schema() {
     csv.gives("n,at\n\\N,NULL", 1, r#""at":null"#, "");
     csv.gives("s\na;b\nc;d", 2, "a;b", "");
     csv.refuses("n;s\n1,5;a", "line 2: column n: '1,5' is not a number");
+    csv.gives("d\n5.", 1, r#""d":5.0"#, "");
+    csv.refuses("d\n.", "is not a number");
+    csv.refuses("d\nNA", "--null NA");
+    csv.refuses("at\n202401310930", "--epoch-unit");
+    csv.refuses("at\n2024013109", "--epoch-unit");
     let midnight = "2026-01-01T00:00:00.000Z";
     csv.gives("at\n1767225600000", 1, midnight, "");
     csv.gives("at\n1767225600.000000", 1, midnight, "taken for s");
@@ -227,7 +257,11 @@ fn no_number_is_rounded_silently() {
         "",
     );
     avro.gives(r#"{"f":1234567.89}"#, 1, "", "1234567.89 is stored as");
-    avro.gives(r#"{"f":1e-50}"#, 1, "", "is stored as 0");
+    avro.refuses(r#"{"f":1e-50}"#, "would be rounded to 0");
+    avro.refuses(r#"{"f":1234567.99}"#, "would be rounded");
+    let mut lenient = avro.import(Warnings::new(drop));
+    lenient.plan.refuses_rounding = false;
+    lenient.read_file(&mut Cursor::new(r#"{"f":123456789.5}"#), &mut |_| Ok(())).unwrap();
     avro.refuses(r#"{"n":16777217,"f":16777217}"#, "would be rounded");
     avro.refuses(r#"{"d":{"double":9007199254740993}}"#, "would be rounded");
     avro.with("allow_rounding", true).gives(r#"{"f":16777217}"#, 1, "16777216", "");
@@ -281,7 +315,12 @@ fn a_dump_is_checked_against_the_topic() {
     dump.refuses(r#"{"barnabas_dump":2,"new":1}"#, "newer");
     dump.gives(lines(&[r#""partition":2"#]), 1, "", "--keep-partitions");
     dump.with("keep_partitions", true).refuses(lines(&[r#""partition":3"#]), "no partition 3");
+    dump.with("keep_partitions", true).gives("", 0, "", "");
+    dump.gives(lines(&[r#""topic":"t","key":"a","partition":1"#]), 1, "", "");
+    dump.refuses(lines(&[r#""topic":"t","key":"a","partition":0"#]), "Add --keep-partitions");
 
+    let hour_ago = format!(r#""timestamp":{}"#, jiff::Timestamp::now().as_millisecond() - 3_600_000);
+    dump.gives(lines(&[&hour_ago]), 1, "", "DescribeConfigs");
     let old = lines(&[r#""timestamp":5"#]);
     let expiring = dump.config("retention.ms", "1000").config("cleanup.policy", "delete");
     dump.gives(&old, 1, "", "DescribeConfigs");
@@ -328,6 +367,8 @@ fn a_schema_keeps_its_meaning_in_another_registry() {
     let other = dump.clone().schema("other", Language::Avro, AVRO);
     other.refuses(&line, "is no version of t-value");
     other.refuses(dump.dump(&ProducerRecord::to("t").value(original)), "may mean another");
+    other.gives(dump.dump(&ProducerRecord::to("t").value(&original[..8])), 1, "", "8 bytes");
+    dump.clone().schema("other", Language::Protobuf, PROTOBUF).gives(&line, 1, "tea", "no subject t-value");
     let other = other.schema("t-value", Language::Protobuf, PROTOBUF);
     other.refuses(dump.dump(&ProducerRecord::to("t").value("{}")), "names no schema");
     assert_eq!(value(&other, &line), [b"\0\0\0\0\x02", &original[5..]].concat());

@@ -129,7 +129,12 @@ impl Column<'_> {
     pub fn json(&mut self, cell: &str, import: &Import) -> Result<Option<String>, String> {
         let trimmed = text::trim(cell);
         let quoted = |text: &str| Value::from(text).to_string();
-        let refusal = |reason: &str| format!("'{}' {reason}", excerpt(cell));
+        let refusal = |reason: &str| match trimmed {
+            "NA" | "N/A" | "null" | "None" => {
+                format!("'{trimmed}' {reason}. If it stands for null, add --null {trimmed}")
+            }
+            _ => format!("'{}' {reason}", excerpt(cell)),
+        };
         Ok(Some(match &mut self.kind {
             Kind::Text => quoted(cell),
             Kind::Choice if import.plan.has_empty_strings() => quoted(cell),
@@ -162,7 +167,7 @@ impl Column<'_> {
     }
 }
 
-/// The same digits in JSON's notation, which has no `+5`, `.5` or `007`.
+/// The same digits in JSON's notation, which has no `+5`, `.5`, `5.` or `007`.
 fn number(text: &str, is_floating: bool) -> Option<String> {
     let sign = if text.starts_with('-') { "-" } else { "" };
     let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -175,6 +180,7 @@ fn number(text: &str, is_floating: bool) -> Option<String> {
     }
     let digits = unsigned.trim_start_matches('0');
     let zero = if digits.starts_with(|first: char| first.is_ascii_digit()) { "" } else { "0" };
-    let json = format!("{sign}{zero}{digits}");
+    let fraction = if unsigned.len() > 1 && unsigned.ends_with('.') { "0" } else { "" };
+    let json = format!("{sign}{zero}{digits}{fraction}");
     json.parse::<Number>().is_ok().then_some(json)
 }

@@ -66,7 +66,8 @@ impl Layout {
         let (Some(title), Some(header)) = (best.titles.first(), best.rows.first()) else {
             return Ok(best.layout);
         };
-        if named.is_none() && !best.has_evident_titles(fields) {
+        let is_named_table = named.is_some() && best.has_wide_records();
+        if !is_named_table && !best.has_evident_titles(fields) {
             return Err(Error::Input(format!(
                 "line {0} may be a title, or the header of the only column. Add --header-line {1} if it is a title, \
                  and otherwise --header-line {0}",
@@ -128,16 +129,31 @@ impl Sample {
         self.header().filter(|name| fields.name_of(name).is_some()).count() > 1
     }
 
+    fn has_wide_records(&self) -> bool {
+        self.rows.iter().skip(1).any(|row| row.width() > 1)
+    }
+
     fn is_one_column(&self, fields: &Fields) -> bool {
         let Some((first, others)) = self.titles.split_first() else { return false };
         if first.cells.len() > 1 || self.names_fields(fields) {
             return false;
         }
         let is_in_header = |text: &str| self.header().any(|name| name == text);
+        let is_data = others.iter().flat_map(Row::texts).any(is_in_header) || self.header().all(is_numeric);
+        let is_irregular =
+            self.titles.len() >= self.rows.len() || self.rows.iter().any(|row| row.cells.len() == 1);
         first.texts().any(|name| fields.name_of(name).is_some())
-            || self.rows.iter().filter(|row| row.width() > 1).count() < 2
-            || others.iter().flat_map(Row::texts).any(is_in_header)
-            || self.header().all(is_numeric)
+            || !self.has_wide_records()
+            || is_data && is_irregular && !self.has_evident_titles(fields)
+    }
+
+    /// Whether the header reads as one cell, such as `Smith, John`, `1,5` or `1,234,567`.
+    fn may_be_one_cell(&self, header: &Row) -> bool {
+        let is_digit_group = |text: &str| header.width() == 2 && text.len() < 3 || text.len() == 3;
+        header.cells.iter().any(|cell| cell.text.starts_with(' '))
+            || self.layout.dialect.delimiter == b','
+                && header.texts().all(is_numeric)
+                && header.texts().any(is_digit_group)
     }
 
     fn has_evident_titles(&self, fields: &Fields) -> bool {
@@ -152,17 +168,30 @@ impl Sample {
                 .peekable();
             !is_numeric(name) && cells.peek().is_some() && cells.all(|cell| is_numeric(&cell.text))
         };
-        // Programs put quotes around a cell with a comma, so there a comma without a space after it is a delimiter.
-        let is_usual = b",\t".contains(&self.layout.dialect.delimiter)
-            && header.cells.iter().all(|cell| !cell.text.starts_with(' '));
-        let is_set_apart = title.cells.len() > 1
-            || header.line > title.line + 1 && self.titles[0].cells[0].text.contains(' ');
-        self.names_fields(fields)
-            || !rows.is_empty() && (is_usual || is_set_apart || self.header().enumerate().any(names_numbers))
+        let first = &self.titles[0].cells[0].text;
+        let is_padded = title.cells.len() > 1;
+        let is_set_apart = (is_padded || header.line > title.line + 1) && first.contains(' ');
+        // Programs put quotes around a cell with a comma or a tab.
+        let is_usual =
+            self.titles.len() == 1 && (is_padded || b",\t".contains(&self.layout.dialect.delimiter));
+        // Headings are few, and begin with a capital. Several single words are rather a name and its values.
+        let words =
+            self.titles.iter().flat_map(Row::texts).filter(|text| text.chars().all(char::is_alphabetic));
+        let is_heading =
+            !first.starts_with(char::is_lowercase) && words.count() < 2 && self.titles.len() <= rows.len();
+        let is_evident = is_set_apart
+            || self.header().all(is_year)
+            || self.header().enumerate().any(names_numbers)
+            || (is_usual || is_heading) && !self.may_be_one_cell(header);
+        self.names_fields(fields) || self.has_wide_records() && is_evident
     }
 }
 
+pub fn is_year(text: &str) -> bool {
+    matches!(text.parse::<u16>(), Ok(1900..2100))
+}
+
 /// Whether the text is a number, a date or a time.
-fn is_numeric(text: &str) -> bool {
+pub fn is_numeric(text: &str) -> bool {
     text.contains(|character: char| character.is_ascii_digit()) && !text.contains(char::is_alphabetic)
 }

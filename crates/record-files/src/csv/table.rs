@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde_json::{Number, Value};
 
 use super::fields::{Column, Fields};
-use super::layout::Layout;
+use super::layout::{Layout, is_numeric, is_year};
 use super::rows::{Cell, Dialect, Row};
 use crate::error::excerpt;
 use crate::text_reader::TextReader;
@@ -41,7 +41,12 @@ pub fn read(
     let mut table =
         Table::new(&header, &fields, layout.dialect, import).map_err(|error| error.at(header.line))?;
     while let Some(row) = layout.dialect.next_row(text)? {
-        crate::sniff::check_complete(row.cells[0].text.as_bytes()).map_err(|error| error.at(row.line))?;
+        if let [only] = row.cells.as_slice() {
+            crate::sniff::check_complete(only.text.as_bytes()).map_err(|error| error.at(row.line))?;
+        }
+        if row.line == header.line + 1 && import.plan.options.header_line.is_none() {
+            check_is_header(&header, &row)?;
+        }
         if table.is_record(&row) {
             each(row.line, table.object(&row).map_err(|reason| Error::Input(reason).at(row.line))?)?;
         }
@@ -56,6 +61,8 @@ struct Table<'a> {
     columns: Vec<Option<Column<'a>>>,
     /// The text that stands for null unless it has quotes.
     null: Option<&'a str>,
+    /// Whether the first column has been taken for an index. Years are data, but an index can count up to them.
+    has_index: bool,
 }
 
 impl<'a> Table<'a> {
@@ -66,8 +73,14 @@ impl<'a> Table<'a> {
         import: &'a Import,
     ) -> Result<Table<'a>, Error> {
         let options = &import.plan.options;
-        if options.header_line.is_none() {
-            check_names(header, import)?;
+        if options.header_line.is_none()
+            && header.texts().any(|name| is_numeric(name) || name.parse::<Number>().is_ok())
+        {
+            warn_once!(
+                import.warnings,
+                "Line {} is taken for the names of the columns, although it has a number.",
+                header.line
+            );
         }
         let columns: Vec<_> = header.texts().map(|name| fields.column(name)).collect();
         let mut seen = BTreeSet::new();
@@ -83,7 +96,7 @@ impl<'a> Table<'a> {
             );
         }
         let null = options.null.as_deref().or(dialect.is_mysql.then_some("NULL"));
-        Ok(Table { import, dialect, columns, null })
+        Ok(Table { import, dialect, columns, null, has_index: false })
     }
 
     /// Spreadsheets write empty rows that mean nothing, and databases write the same for a row of nulls.
@@ -140,9 +153,10 @@ impl<'a> Table<'a> {
         Ok(format!("{{{}}}", members.join(",")))
     }
 
-    fn check_unnamed(&self, index: usize, cell: &Cell) -> Result<(), String> {
+    fn check_unnamed(&mut self, index: usize, cell: &Cell) -> Result<(), String> {
         let text = text::trim(&cell.text);
-        if index == 0 && text.parse::<u64>().is_ok() {
+        if index == 0 && text.parse::<u64>().is_ok() && (self.has_index || !is_year(text)) {
+            self.has_index = true;
             warn_once!(
                 self.import.warnings,
                 "The first column has no name, and is left out as the index of pandas or R. To keep it, name it in the header."
@@ -176,23 +190,18 @@ impl<'a> Table<'a> {
     }
 }
 
-/// A file without a header would lose its first row. But years can be names, and pandas numbers columns from 0.
-fn check_names(header: &Row, import: &Import) -> Result<(), Error> {
-    let line = header.line;
-    let is_number = |name: &str| name.parse::<Number>().is_ok();
-    let is_likely_name = |(index, name): (usize, &str)| {
-        name.parse().is_ok_and(|number: usize| number == index || (1900..2100).contains(&number))
-    };
-    if header.texts().take(1).any(is_number) && !header.texts().enumerate().all(is_likely_name) {
+/// A file without a header would lose its first row. Numbers can be names too, so the evidence is an id that counts on in
+/// the next row. pandas names a column 0.
+fn check_is_header(header: &Row, next: &Row) -> Result<(), Error> {
+    let id = |row: &Row| row.texts().next()?.parse::<u64>().ok();
+    let counts_on = id(header)
+        .zip(id(next))
+        .is_some_and(|(first, second)| first > 0 && second.checked_sub(first) == Some(1));
+    if counts_on && header.texts().nth(1).is_some_and(|name| !is_numeric(name)) {
         return Err(Error::Input(format!(
-            "this row begins with a number, so it seems to be data. Add a header above it, or --header-line {line} if it is the header"
+            "line {0} begins with an id, so it seems to be data. Add a header above it, or --header-line {0} if it is the header",
+            header.line
         )));
-    }
-    if header.texts().any(is_number) {
-        warn_once!(
-            import.warnings,
-            "Line {line} is taken for the names of the columns, although it has a number."
-        );
     }
     Ok(())
 }

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 
+use super::layout::is_year;
 use crate::Import;
 use crate::options::EPOCH_UNITS;
 use crate::warnings::warn_once;
@@ -70,7 +71,7 @@ impl TimestampColumn {
             Some(places) => places,
             None => self
                 .likely_places(count, import)
-                .ok_or("has no evident unit. Add --epoch-unit s, ms, us or ns")?,
+                .ok_or("has no evident unit. Add --epoch-unit s, ms, us or ns, or write it like 2026-01-31T09:30:00Z")?,
         };
         let width = 9 - places;
         if fraction.len() > width {
@@ -86,6 +87,9 @@ impl TimestampColumn {
 
     /// The column's first number decides, and no later one may suggest another unit.
     fn likely_places(&mut self, count: i64, import: &Import) -> Option<usize> {
+        if self.epoch_places.is_none() && is_compact_time(&count.to_string()) {
+            return None;
+        }
         let digits = count.unsigned_abs().to_string().len();
         let likely = EPOCH_UNITS
             .into_iter()
@@ -102,4 +106,11 @@ impl TimestampColumn {
         }
         (*self.epoch_places.get_or_insert(places) == places).then_some(places)
     }
+}
+
+/// Whether a number also reads as `YYYYMMDDHH` or `YYYYMMDDHHMM`.
+fn is_compact_time(number: &str) -> bool {
+    matches!(number.len(), 10 | 12)
+        && is_year(&number[..4])
+        && Pieces::parse(&format!("{}T{}", &number[..8], &number[8..])).is_ok()
 }

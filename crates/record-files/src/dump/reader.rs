@@ -111,7 +111,7 @@ impl<'a> Reader<'a> {
         headers.extend_from_slice(&template.headers);
         Ok(ProducerRecord {
             topic: template.topic.clone(),
-            partition: self.partition(line, entry.partition, key.as_deref())?,
+            partition: self.partition(line, entry.topic.as_deref(), entry.partition, key.as_deref())?,
             timestamp: self.timestamp(entry.timestamp)?,
             key: key.map(Into::into),
             value: value.map(Into::into),
@@ -119,7 +119,13 @@ impl<'a> Reader<'a> {
         })
     }
 
-    fn partition(&self, line: usize, dumped: Option<i32>, key: Option<&[u8]>) -> Result<Option<i32>, Error> {
+    fn partition(
+        &self,
+        line: usize,
+        topic: Option<&str>,
+        dumped: Option<i32>,
+        key: Option<&[u8]>,
+    ) -> Result<Option<i32>, Error> {
         let import = self.import;
         let count = import.target.partitions;
         if import.plan.options.keep_partitions {
@@ -134,6 +140,13 @@ impl<'a> Reader<'a> {
         // librdkafka hashes keys differently. A corrected record would then not follow the one that it corrects.
         let moves = |partition| key.is_none_or(|key| client::partition_of_key(key, count) != partition);
         if import.template.partition.is_none() && count > 1 && dumped.is_some_and(moves) {
+            // Keeping the partition unasked would be wrong for an edited key, or a topic of the same name in another cluster.
+            if key.is_some() && topic == Some(&*import.template.topic) {
+                return Err(Error::input(
+                    "the key would go to another partition than it had in this topic, and would not replace its older \
+                     records. Add --keep-partitions, or remove the field partition to let the keys choose",
+                ));
+            }
             warn_once!(
                 import.warnings,
                 "Records such as that of line {line} may get another partition than the dump names, because their key \

@@ -35,13 +35,16 @@ type Found = (SchemaId, Arc<Stored>);
 pub struct Restorer<'a> {
     import: &'a Import,
     lookups: Option<Lookups>,
+    /// For bytes that may be a Java `Long`, whose many unknown ids must not use up the limit of `lookups`.
+    tentative_lookups: Option<Lookups>,
     /// By the id and the fingerprint in the dump.
     found: HashMap<(SchemaId, String), Found>,
 }
 
 impl<'a> Restorer<'a> {
     pub fn new(import: &'a Import) -> Restorer<'a> {
-        Restorer { import, lookups: import.schemas.registry.clone().map(Lookups::new), found: HashMap::new() }
+        let lookups = || import.schemas.registry.clone().map(Lookups::new);
+        Restorer { import, lookups: lookups(), tentative_lookups: lookups(), found: HashMap::new() }
     }
 
     /// If the schema id is in a header, that header changes too.
@@ -58,7 +61,19 @@ impl<'a> Restorer<'a> {
         let header =
             headers.iter_mut().rfind(|header| header.key == name).and_then(|header| header.value.as_mut());
         match &part.origin {
-            Some(origin) => self.with_schema(&part, origin, header),
+            Some(origin) => {
+                let bytes = self.with_schema(&part, origin, header)?;
+                if encoder.is_none() && !import.plan.options.raw {
+                    warn_once!(
+                        import.warnings,
+                        "The records have a schema, but there is no subject {}-{}, so later JSON would be written without \
+                         one. barnabas schemas register adds the subject.",
+                        import.template.topic,
+                        if part.is_key { "key" } else { "value" }
+                    );
+                }
+                Ok(bytes)
+            }
             None => {
                 let bytes = bytes_of(part.text)?;
                 self.check_plain(&bytes, header.map(|header| &header[..]), encoder.as_ref())?;
@@ -82,10 +97,20 @@ impl<'a> Restorer<'a> {
             )));
         }
         // A Java `Long` also begins with a zero.
-        if (header.is_some() || bytes.first() == Some(&0) && bytes.len() != size_of::<i64>())
+        let may_be_long = header.is_none() && bytes.len() == size_of::<i64>();
+        let lookups = if may_be_long { &self.tentative_lookups } else { &self.lookups };
+        if (header.is_some() || bytes.first() == Some(&0))
             && let Ok(framed @ Framed { id: SchemaId::Id(id @ 1..), .. }) = Framed::read(header, bytes)
-            && self.lookups.as_ref().is_some_and(|lookups| lookups.schema(framed.id).is_ok())
+            && lookups.as_ref().is_some_and(|lookups| lookups.schema(framed.id).is_ok())
         {
+            if may_be_long {
+                warn_once!(
+                    self.import.warnings,
+                    "Keys or values of 8 bytes are written as they are, which is right for numbers. If they have the \
+                     schema id {id} instead, it may mean another schema here."
+                );
+                return Ok(());
+            }
             return Err(Error::Schema(format!(
                 "it seems to have the schema id {id}, but the dump does not say which schema that was, and here the id \
                  may mean another. Make the dump with access to its registry, or add --raw to keep the id"

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
 use barnabas_schema_client::{Format, SchemaId, Stored};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use client::ConsumerRecord;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -27,23 +26,6 @@ pub struct Record<'a> {
     pub key_schema: Option<Arc<Stored>>,
     /// The schema whose id the value has.
     pub value_schema: Option<Arc<Stored>>,
-}
-
-impl<'a> From<&'a ConsumerRecord> for Record<'a> {
-    fn from(record: &'a ConsumerRecord) -> Record<'a> {
-        let headers = record.headers.iter().map(|header| (header.key.as_bytes(), header.value.as_deref()));
-        Record {
-            topic: &record.topic,
-            partition: record.partition,
-            offset: record.offset,
-            timestamp: record.timestamp,
-            key: record.key.as_deref(),
-            value: record.value.as_deref(),
-            headers: headers.collect(),
-            key_schema: None,
-            value_schema: None,
-        }
-    }
 }
 
 #[derive(Serialize)]
