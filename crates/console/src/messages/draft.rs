@@ -160,7 +160,9 @@ impl Draft {
                 Plan::new(Options { key_separator: self.key_separator.clone(), ..Options::default() }, "")
             }
         };
-        plan.map_err(refusal)
+        let mut plan = plan.map_err(refusal)?;
+        plan.refuses_rounding = self.file.is_some();
+        Ok(plan)
     }
 
     /// What all records share.

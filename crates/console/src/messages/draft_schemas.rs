@@ -2,7 +2,7 @@
 
 use barnabas_schema_client::{Error, Registry, Strategy};
 use gateway::{Access, ApiError};
-use record_files::{Encoder, Schemas, Warnings};
+use record_files::{Encoder, Schemas};
 use record_view::NO_REGISTRY;
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -35,12 +35,7 @@ impl DraftSchema {
     }
 }
 
-pub async fn find(
-    access: &Access,
-    topic: String,
-    draft: &Draft,
-    warnings: Warnings,
-) -> Result<Schemas, ApiError> {
+pub async fn find(access: &Access, topic: String, draft: &Draft) -> Result<Schemas, ApiError> {
     let key = draft.key_schema.clone();
     let value = draft.value_schema.clone();
     let is_named = key.is_some() || value.is_some();
@@ -57,30 +52,21 @@ pub async fn find(
             Some(named) => DraftSchema { readable: named.readable || is_file, ..named }
                 .find(registry, &topic, is_key)
                 .map(Some),
-            None if is_file => of_topic(registry, &topic, is_key, &warnings),
+            None if is_file => Encoder::of_topic(registry, &topic, is_key),
             None => Ok(None),
         };
         Ok((find(key, true)?, find(value, false)?))
     });
-    let (key, value) = encoders.await?;
-    Ok(Schemas { registry: Some(registry.clone()), key, value })
-}
-
-/// A topic without a schema stays writable without permissions on the registry.
-fn of_topic(
-    registry: &Registry,
-    topic: &str,
-    is_key: bool,
-    warnings: &Warnings,
-) -> Result<Option<Encoder>, Error> {
-    match Encoder::of_topic(registry, topic, is_key) {
-        Err(error @ Error::Refused { status: 401 | 403, .. }) => {
-            warnings.add(
-                "denied",
-                format_args!("It is unknown whether the topic has a schema, so none is used: {error}"),
+    let (key, value) = encoders.await.map_err(|error| {
+        let mut error = ApiError::from(error);
+        // A denial does not mean that the topic has no schema, so the user decides.
+        if !is_named {
+            error.message = format!(
+                "{}. Nothing was sent. If the topic has no schema, choose \"Write without a schema\" (raw).",
+                error.message.trim_end_matches('.')
             );
-            Ok(None)
         }
-        outcome => outcome,
-    }
+        error
+    })?;
+    Ok(Schemas { registry: Some(registry.clone()), key, value })
 }

@@ -45,7 +45,7 @@ pub async fn produce_messages(
     let (report, reported) = mpsc::channel();
     let warnings = Warnings::new(move |text| _ = report.send(text));
     let progress = Progress::new(draft.file.as_ref().map_or(0, |file| file.options.skip), warnings.clone());
-    let schemas = draft_schemas::find(&access, topic.clone(), &draft, warnings.clone()).await?;
+    let schemas = draft_schemas::find(&access, topic.clone(), &draft).await?;
     let (cluster, partitions) = connect(&access, &topic, draft.partition).await?;
     let target = Target::describe(&access.admin(), &topic, partitions).await;
     let name = topic.clone();
