@@ -61,10 +61,11 @@ impl Source {
                 if stdin.is_terminal() {
                     eprintln!("Type one record a line, and Ctrl-D at the end.");
                 }
-                let start =
-                    if *may_be_dump && !stdin.is_terminal() { read_start(&mut stdin)? } else { Vec::new() };
+                let may_be_dump = *may_be_dump && !stdin.is_terminal();
+                let start = if may_be_dump { read_start(&mut stdin)? } else { Vec::new() };
+                let is_empty = may_be_dump && start.is_empty();
                 let mut all = start.as_slice().chain(stdin);
-                if record_files::begins_dump(&start) != Some(true) {
+                if !is_empty && record_files::begins_dump(&start) != Some(true) {
                     return import.read_lines(&mut Lines::new(all), send).map(drop);
                 }
                 spool(&mut all)?

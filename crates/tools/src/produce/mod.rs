@@ -147,7 +147,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         };
         let summary = progress.summary();
         let sent = sent.and(summary.failure.as_ref().map_or(Ok(()), |_| Err(ToolExit::Code(1))));
-        let schema = import.schema_name(*format.get().unwrap_or(&Format::Lines));
+        let format = *format.get().unwrap_or(&Format::Lines);
+        let schema = if parsed.has("tombstone") { None } else { import.schema_name(format) };
         report(&summary, topic, schema, sent.is_ok(), parsed.has("json"));
         sent
     })
@@ -263,6 +264,7 @@ fn report(summary: &Summary, topic: &str, schema: Option<String>, is_complete: b
     let mut json =
         json!({ "topic": topic, "written": written, "failed": failed, "unknown": unknown, "schema": schema });
     if let Some((line, error)) = &summary.failure {
+        crate::own_command::note_denial(error);
         eprintln!("The record of line {line} was not acknowledged, so no more are sent: {error}");
     }
     if !is_complete && let Some(text) = summary.how_far() {

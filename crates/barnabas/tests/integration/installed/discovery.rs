@@ -30,6 +30,10 @@ fn an_ordinary_user_writes_with_schemas_and_is_told_when_that_fails() {
     assert_eq!(shop(0, "consume orders", ""), "4\n");
     let log = user.read("1.out");
     assert!(!log.contains("on Topic:_schemas") && !log.contains("on Cluster:"), "{log}");
+    shop(0, "produce orders --key k --tombstone", "Wrote 1 record to orders.");
+    admin(0, "topics create news", "");
+    admin(0, "acls allow shop --operation Describe --topic news", "");
+    shop(1, "produce news --raw --value 4", "acls allow");
     // A URL that no broker announces gets neither the CA nor the login.
     shop(0, &format!("schemas list --schema-registry-url https://localhost:{}", port + 2), "orders-value");
     shop(1, &format!("schemas list --schema-registry-url https://localhost:{}/other", port + 2), "TLS");
