@@ -36,6 +36,25 @@ pub fn of_brokers(mut properties: Properties) -> Properties {
     properties
 }
 
+pub fn security_protocol(properties: &Properties) -> String {
+    properties.get("security.protocol").map_or("PLAINTEXT", |name| name.trim()).to_uppercase()
+}
+
+/// The caller's user name. With a certificate, a token or Kerberos, only the brokers know it.
+pub fn caller(properties: &Properties) -> Option<String> {
+    match security_protocol(properties).as_str() {
+        "PLAINTEXT" => Some("ANONYMOUS".to_owned()),
+        "SSL" => None,
+        _ if properties.get("sasl.jaas.config")?.contains("tokenauth") => None,
+        _ => {
+            let login = sasl::user_info(&client::resolve_properties(properties).ok()?.0).ok()?;
+            // With a second colon, the end of the name is not known.
+            let (name, _) = login.split_once(':').filter(|(_, rest)| !rest.contains(':'))?;
+            Some(name.to_owned())
+        }
+    }
+}
+
 /// The properties for `produce` and `consume`. A profile may have those of both.
 pub fn record_client_properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
     let mut properties = command_config(parsed.value("command-config")?)?;
@@ -195,6 +214,7 @@ pub(crate) fn silent_cluster(properties: &Properties) -> Result<Cluster, client:
 /// A client that logs every retry as a warning on stderr.
 pub fn logging_cluster(properties: &Properties) -> Result<Cluster, client::Error> {
     let mut options = ClusterOptions::from_properties(properties)?;
+    crate::own_command::note_client(properties);
     options.config.warn = |text| {
         http_port::note_retry();
         crate::java::warn(text);

@@ -128,6 +128,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
 
 /// Replaces the whole config by that of `--file`.
 fn replace(parsed: &Parsed, worker: &Worker, name: &str, path: &str) -> Result<(), ToolExit> {
+    // This also keeps PUT from creating a connector with a misspelled name.
+    let before = worker.call("GET", path, None)?;
     let mut body = creation(parsed, name)?;
     let mut config = body["config"].take();
     for member in keys(&body).filter(|member| !["name", "config"].contains(member)) {
@@ -138,8 +140,6 @@ fn replace(parsed: &Parsed, worker: &Worker, name: &str, path: &str) -> Result<(
             eprintln!("WARN The file has no key {key} to delete.");
         }
     }
-    // This also keeps PUT from creating a connector with a misspelled name.
-    let before = worker.call("GET", path, None)?;
     warn(&worker.call("PUT", &format!("{path}/config"), Some(&config))?);
     say!("Changed connector {name}.");
     let removed: Vec<&str> = keys(&before["config"]).filter(|key| config.get(key).is_none()).collect();
@@ -236,7 +236,7 @@ fn configs(parsed: &Parsed) -> Result<Properties, ToolExit> {
         .map_err(|stop| ToolExit::Error(stop.into_message()))
 }
 
-/// The body of `POST /connectors`. The name on the command line replaces the file's.
+/// The body of `POST /connectors`. For a new connector, the name on the command line replaces the file's.
 fn creation(parsed: &Parsed, name: &str) -> Result<Value, ToolExit> {
     let mut body = parsed.value("file")?.map_or_else(|| Ok(json!({})), read_file)?;
     if !body["config"].is_object() {
@@ -249,6 +249,14 @@ fn creation(parsed: &Parsed, name: &str) -> Result<Value, ToolExit> {
     }
     for (key, value) in configs(parsed)? {
         body["config"][key] = value.into();
+    }
+    if parsed.has("update")
+        && let Some(other) = body["config"]["name"].as_str().or(body["name"].as_str())
+        && other != name
+    {
+        return Err(ToolExit::error(format!(
+            "The file is for the connector {other}. To use it for {name} anyway, add --config name={name}"
+        )));
     }
     body["name"] = name.into();
     body["config"]["name"] = name.into();
@@ -323,7 +331,7 @@ impl Worker {
             self.client.send(request, body.as_deref().map(str::as_bytes), timeout).map_err(unreachable)?;
         let status = response.status();
         let bytes = response.into_body().read(RESPONSE_BYTES_MAX).map_err(unreachable)?;
-        Ok(match serde_json::from_slice::<Value>(&bytes) {
+        let outcome = match serde_json::from_slice::<Value>(&bytes) {
             _ if status.is_success() && bytes.is_empty() => Ok(json!({})),
             Ok(answer)
                 if status.is_success() && (answer.is_object() || !path.starts_with("/connectors/")) =>
@@ -337,7 +345,8 @@ impl Worker {
                 Err(format!("{url} responds with {status}, so it may need https."))
             }
             _ => Err(format!("{url} responds with {status}, and not as Kafka Connect does.")),
-        })
+        };
+        Ok(outcome.map_err(|text| services::denials::explain(Service::Connect, status.as_u16(), text)))
     }
 }
 

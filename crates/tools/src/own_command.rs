@@ -1,17 +1,19 @@
 //! What a command adds to standard error when it is not called by Kafka's name. `kafka-*` keeps Kafka's output.
 
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-use client::{Error, ErrorCode};
-use cluster_jobs::permissions::{Needs, Resource};
+use client::{Error, ErrorCode, Properties};
+use cluster_jobs::permissions::{self, Needs, Resource};
 
-use crate::{flags, tool_exit};
+use crate::{connecting, flags, tool_exit};
 
 /// A global flag is enough, because a process runs only one tool.
 static IS_OWN: AtomicBool = AtomicBool::new(false);
 static LAST_DENIAL: Mutex<Option<(ErrorCode, String)>> = Mutex::new(None);
+static CLIENTS: Mutex<BTreeSet<Properties>> = Mutex::new(BTreeSet::new());
 
 pub fn set(is_own: bool) {
     IS_OWN.store(is_own, Ordering::Relaxed);
@@ -36,6 +38,26 @@ pub fn note_denial(error: &Error) {
     }
 }
 
+pub fn take_denial() -> Option<(ErrorCode, String)> {
+    LAST_DENIAL.lock().unwrap_or_else(PoisonError::into_inner).take()
+}
+
+/// Called where a client is made.
+pub fn note_client(properties: &Properties) {
+    CLIENTS.lock().unwrap_or_else(PoisonError::into_inner).insert(properties.clone());
+}
+
+/// Puts the user's name into a grant command, unless the tool's clients have different users.
+pub fn for_caller(text: &str) -> String {
+    let mut users =
+        Vec::from_iter(CLIENTS.lock().unwrap_or_else(PoisonError::into_inner).iter().map(connecting::caller));
+    users.dedup();
+    match &users[..] {
+        [Some(user)] => permissions::for_user(text, user),
+        _ => text.to_owned(),
+    }
+}
+
 /// Runs a tool. `None` if there is no such tool.
 pub fn call(tool: &str, arguments: &[String]) -> Option<ExitCode> {
     let code = crate::find(tool)?(arguments.to_vec());
@@ -47,7 +69,7 @@ pub fn call(tool: &str, arguments: &[String]) -> Option<ExitCode> {
 
 /// Names the missing permission, if a failed tool was denied something.
 pub fn explain_denial(tool: &str, arguments: &[String]) {
-    let Some((code, message)) = LAST_DENIAL.lock().unwrap_or_else(PoisonError::into_inner).take() else {
+    let Some((code, message)) = take_denial() else {
         return;
     };
     let Some(mut needs) = Needs::of_command(tool, arguments) else { return };
@@ -63,7 +85,7 @@ pub fn explain_denial(tool: &str, arguments: &[String]) {
     if is_running()
         && let Some(hint) = needs.hint(code, &message)
     {
-        eprintln!("{hint}");
+        eprintln!("{}", for_caller(&hint));
     }
 }
 
@@ -73,5 +95,5 @@ pub fn explained(error: Error, tool: &str, flag: &str, topic: Option<&str>) -> E
         return error;
     };
     needs.topic = topic;
-    Error::Broker(code, Some(needs.explain(code, error.to_string())))
+    Error::Broker(code, Some(for_caller(&needs.explain(code, error.to_string()))))
 }

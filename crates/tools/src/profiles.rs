@@ -43,7 +43,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         text("mechanism", "name", "With --user: SCRAM-SHA-512 (default), SCRAM-SHA-256 or PLAIN."),
         flag(
             "share-login",
-            "With --user: the registry and Connect get the same credentials, even if external or without TLS.",
+            "With --set: the registry and Connect get the user's password, even if external or without TLS.",
         ),
         text("from-file", "file", "With --set: copies these client properties."),
         text("config", "key=value", "With --set: any client property. Without a value, it is removed."),
@@ -175,6 +175,15 @@ fn changed(parsed: &Parsed, mut properties: Properties) -> Result<Properties, To
     if let Some(user) = parsed.value("user")? {
         add_login(parsed, user, &mut properties)?;
     }
+    if parsed.has("share-login") {
+        let login = sasl::user_info(&properties).ok();
+        // The services do not get the values of config providers.
+        let login = login.filter(|login| parsed.has("user") || !login.contains("${"));
+        let login =
+            login.ok_or_else(|| ToolExit::error("The profile has no password to share. Add --user."))?;
+        properties.insert("schema.registry.basic.auth.credentials.source".to_owned(), "USER_INFO".to_owned());
+        properties.extend(USER_INFO_KEYS.map(|key| (key.to_owned(), login.clone())));
+    }
     // The profile is used from other directories too.
     for (_, file) in
         properties.iter_mut().filter(|(key, file)| key.ends_with(".location") && !file.contains("${"))
@@ -210,13 +219,15 @@ fn add_login(parsed: &Parsed, user: &str, properties: &mut Properties) -> Result
         login.push(("security.protocol", "SASL_SSL".to_owned()));
     }
     let user_info = format!("{user}:{password}");
-    if parsed.has("share-login") {
-        login.push(("schema.registry.basic.auth.credentials.source", "USER_INFO".to_owned()));
-        login.extend(USER_INFO_KEYS.map(|key| (key, user_info.clone())));
-    } else if USER_INFO_KEYS.iter().filter_map(|key| properties.get(*key)).any(|known| *known != user_info) {
-        eprintln!(
-            "WARN The registry or Connect keeps its earlier credentials. To replace them, add --share-login."
-        );
+    let earlier = sasl::user_info(properties).ok().filter(|login| login.starts_with(&format!("{user}:")));
+    for key in USER_INFO_KEYS {
+        let Some(known) = properties.get(key) else { continue };
+        if Some(known) == earlier.as_ref() {
+            // A shared password stays shared when it changes.
+            login.push((key, user_info.clone()));
+        } else if *known != user_info && !parsed.has("share-login") {
+            eprintln!("WARN {key} keeps its earlier credentials. To replace them, add --share-login.");
+        }
     }
     properties.extend(login.into_iter().map(|(key, value)| (key.to_owned(), value)));
     Ok(())

@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use barnabas_schema_client::{Format, Registry, changes, escape};
+use barnabas_schema_client::{Error, Format, Registry, changes, escape};
 use serde_json::{Value, json};
 
 use crate::options::{CommandLine, Parsed, flag, integer, text};
@@ -119,7 +119,12 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             }
             None => (path, format!("subject {subject}")),
         };
-        changes::delete(&registry, &path, parsed.has("permanent"))?;
+        changes::delete(&registry, &path, parsed.has("permanent")).map_err(|error| match error {
+            Error::Refused { code: 40404 | 40406, .. } => ToolExit::error(format!(
+                "The registry has already deleted {name}. To remove its schema ids too, add --permanent."
+            )),
+            error => error.into(),
+        })?;
         match parsed.has("permanent") {
             true => say!(
                 "Deleted {name} permanently. Its records are readable only if another subject has their schema."

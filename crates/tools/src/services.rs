@@ -3,6 +3,7 @@
 
 mod announcements;
 mod credentials;
+pub mod denials;
 mod search;
 mod writing;
 
@@ -73,7 +74,10 @@ impl Service {
 
 impl From<Error> for ToolExit {
     fn from(error: Error) -> ToolExit {
-        ToolExit::Error(error.to_string())
+        ToolExit::Error(match error {
+            Error::Refused { status, .. } => denials::explain(Service::Registry, status, error.to_string()),
+            _ => error.to_string(),
+        })
     }
 }
 
@@ -89,6 +93,10 @@ pub fn properties(parsed: &Parsed) -> Result<Properties, ToolExit> {
 /// The service for a command that needs brokers only to find it.
 pub fn find(parsed: &Parsed, service: Service, mut purpose: Purpose) -> Result<Found, ToolExit> {
     let mut properties = properties(parsed)?;
+    // The default URL stands for a missing one only in the settings of a local cluster, whatever the command line adds.
+    let is_local = properties.get(SERVERS).is_none_or(|servers| {
+        ["localhost:", "127.0.0.1:", "[::1]:"].iter().any(|start| servers.starts_with(start))
+    });
     if let Some(servers) = parsed.value(SERVERS_OPTION.name)? {
         if properties.contains_key(&service.key("url")) && !parsed.has(service.option()) {
             return Err(ToolExit::error(format!(
@@ -103,7 +111,9 @@ pub fn find(parsed: &Parsed, service: Service, mut purpose: Purpose) -> Result<F
         purpose = Purpose::AnyCluster;
         properties.insert(SERVERS.to_owned(), DEFAULT_SERVER.to_owned());
     }
-    let search = connecting::block_on(async { Ok(Search::start(service, purpose, properties, None).await) })?;
+    let mut search =
+        connecting::block_on(async { Ok(Search::start(service, purpose, properties, None).await) })?;
+    search.trusts_default_port = is_local;
     search.finish().map_err(|missing| missing.error(service))
 }
 

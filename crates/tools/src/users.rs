@@ -78,9 +78,10 @@ pub async fn warn_if_of_nodes(admin: &Admin, user: &str) {
         UsedByNodes::Possibly => "may authenticate",
         UsedByNodes::NoEvidence => return,
     };
+    let argument = if cluster_jobs::permissions::is_plain(user) { user } else { "USER" };
     eprintln!(
         "WARN The nodes {verb} to each other as {user}. They cannot reconnect unless their user has the password in \
-         their sasl.jaas.config. To restore it: barnabas users add {user}"
+         their sasl.jaas.config. To restore it: barnabas users add {argument}"
     );
 }
 

@@ -3,7 +3,8 @@
 
 mod table;
 
-use client::ErrorCode;
+use client::messages::DescribeClusterRequest;
+use client::{AclOperation, Admin, Error, ErrorCode};
 
 use table::{AUTO_CREATE, JOBS, Need, PRODUCE};
 
@@ -34,14 +35,8 @@ impl Resource {
             Resource::Cluster => "cluster",
             Resource::TransactionalId => "transactional id",
         };
-        // An administrator may paste the command into a shell, and a pattern is no name.
-        let is_plain = |name: &&str| {
-            (1..250).contains(&name.len())
-                && !name.starts_with('-')
-                && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c))
-        };
         let flag = noun.replace(' ', "-");
-        let (resource, argument) = match name.filter(is_plain) {
+        let (resource, argument) = match name.filter(|name| is_plain(name)) {
             _ if self == Resource::Cluster => (noun.to_owned(), flag),
             Some(name) => (format!("{noun} {name}"), format!("{flag} {name}")),
             None => (noun.to_owned(), format!("{flag} NAME")),
@@ -52,6 +47,35 @@ impl Resource {
             operations.join(" --operation ")
         )
     }
+}
+
+/// Whether advice may hold this name. An administrator may paste the command into a shell, and a pattern is no name.
+pub fn is_plain(name: &str) -> bool {
+    (1..250).contains(&name.len())
+        && !name.starts_with('-')
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-@".contains(c))
+}
+
+/// Puts the user's name into the grant command in `text`.
+pub fn for_user(text: &str, principal: &str) -> String {
+    let name = principal.strip_prefix("User:").unwrap_or(principal);
+    if is_plain(name) {
+        text.replace("acls allow USER ", &format!("acls allow {name} "))
+    } else {
+        text.to_owned()
+    }
+}
+
+/// Whether Kafka's set of authorized operations has this one. `None` if the broker does not tell.
+pub fn allows(operations: i32, operation: AclOperation) -> Option<bool> {
+    (operations >= 0).then_some(operations & (1 << operation as i8) != 0)
+}
+
+/// Like [`allows`], for an operation on the cluster.
+pub async fn may(admin: &Admin, operation: AclOperation) -> Result<Option<bool>, Error> {
+    let request =
+        DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
+    Ok(allows(admin.call(&request).await?.cluster_authorized_operations, operation))
 }
 
 /// What a command or an HTTP request needs, and the resources that it names.
@@ -124,7 +148,7 @@ impl<'a> Needs<'a> {
         let after = |start: &str| message.split_once(start).map(|(_, rest)| rest);
         let name = match resource {
             Resource::Topic => {
-                after("access topics: [").and_then(|rest| rest.split(']').next()).or(self.topic)
+                after("access topics: [").and_then(|rest| rest.split([',', ']']).next()).or(self.topic)
             }
             Resource::Group => after("access group: ").or(self.group),
             _ => self.transactional_id,

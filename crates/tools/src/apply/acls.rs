@@ -6,7 +6,7 @@ use client::{
     Acl, AclFilter, AclOperation, AclPermission, Admin, Error, ErrorCode, PatternType, ResourcePattern,
     ResourceType,
 };
-use protocol::messages::DescribeClusterRequest;
+use cluster_jobs::permissions;
 use serde_json::{Value, json};
 use text::Fault;
 
@@ -139,12 +139,10 @@ pub async fn read(admin: &Admin, needs_authorizer: bool) -> Result<Resources, To
 
 /// Requests that change ACLs and users have no `validate_only`, so this asks for the right that they need.
 pub async fn check_right(admin: &Admin) -> Result<(), ToolExit> {
-    let request =
-        DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
-    let operations = admin.call(&request).await?.cluster_authorized_operations;
-    // A negative value means that the broker does not tell.
-    if operations >= 0 && operations & (1 << AclOperation::Alter as i8) == 0 {
-        return Err(ToolExit::error(cluster_jobs::permissions::Resource::Cluster.needs(&["Alter"], None)));
+    if permissions::may(admin, AclOperation::Alter).await? == Some(false) {
+        return Err(ToolExit::error(crate::own_command::for_caller(
+            &permissions::Resource::Cluster.needs(&["Alter"], None),
+        )));
     }
     Ok(())
 }

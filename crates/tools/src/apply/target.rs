@@ -10,9 +10,9 @@ use super::plan::{self, Action, Change, Scope};
 use super::protection::Protection;
 use super::resource::{Id, Kind, Lists, Resources};
 use super::{acls, connectors, quotas, schemas, topics, users};
-use crate::ToolExit;
 use crate::connectors::Worker;
 use crate::services::{self, Purpose, Search, Service};
+use crate::{ToolExit, connecting};
 
 /// Brokers learn of a change a moment after the controller has confirmed it.
 const CONFIRM_TIMEOUT: Duration = Duration::from_secs(30);
@@ -44,23 +44,8 @@ impl Target {
         }
     }
 
-    fn protocol(&self) -> String {
-        self.properties.get("security.protocol").map_or("PLAINTEXT", |name| name.trim()).to_uppercase()
-    }
-
-    /// The caller's user name. With a certificate, a token or Kerberos, only the brokers know it.
     pub fn caller(&self) -> Option<String> {
-        match self.protocol().as_str() {
-            "PLAINTEXT" => Some("ANONYMOUS".to_owned()),
-            "SSL" => None,
-            _ if self.properties.get("sasl.jaas.config")?.contains("tokenauth") => None,
-            _ => {
-                let login = sasl::user_info(&client::resolve_properties(&self.properties).ok()?.0).ok()?;
-                // With a second colon, the end of the name is not known.
-                let (name, _) = login.split_once(':').filter(|(_, rest)| !rest.contains(':'))?;
-                Some(name.to_owned())
-            }
-        }
+        connecting::caller(&self.properties)
     }
 
     /// Finds the service that a kind needs, and returns false if there is none.
@@ -120,7 +105,10 @@ impl Target {
             }
             self.find_service(kind).await?;
             let mut existing = self.read(kind, wanted, deletes).await?;
-            if kind == Kind::Users && self.protocol().starts_with("SASL") && !self.scope.only_creates {
+            if kind == Kind::Users
+                && connecting::security_protocol(&self.properties).starts_with("SASL")
+                && !self.scope.only_creates
+            {
                 users::compare_passwords(&self.admin, wanted, &mut existing).await?;
             }
             changes.extend(plan::changes(wanted, &existing, &self.scope, &self.protection));

@@ -182,6 +182,7 @@ async fn send_update(
     if response.error_code != ErrorCode::None.code() {
         let error =
             Error::Broker(response.error_code.into(), response.error_message.map(|text| text.to_string()));
+        crate::own_command::note_denial(&error);
         return Ok(levels.keys().map(|feature| (feature.clone(), error.to_string())).collect());
     }
     let failed = response.results.iter().filter_map(|result| {

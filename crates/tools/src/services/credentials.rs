@@ -57,7 +57,7 @@ pub fn inherit(
         properties.extend(ssl.map(|(key, value)| (service.key(&key), value)));
     }
     if needs_login && !has_own_login(&properties, service) {
-        let advice = format!("Set {} in the profile or file", service.key("basic.auth.user.info"));
+        let advice = super::denials::login_advice(service);
         let mechanism = setting(&properties, "sasl.mechanism");
         let is_scram = mechanism.starts_with("SCRAM-");
         if !has_sasl(&properties) || !(is_scram || mechanism == "PLAIN" || mechanism == "OAUTHBEARER") {
@@ -67,8 +67,7 @@ pub fn inherit(
         let is_weaker = if has_tls { !is_https } else { is_scram };
         if is_weaker {
             return Err(format!(
-                "{url} needs a login, and the one for the brokers is not passed on without TLS. {advice}, as \
-                 'profiles set --share-login' does"
+                "{url} needs a login, and the one for the brokers is not passed on without TLS. {advice}"
             ));
         }
         let (key, value) = login(&properties, service, &mechanism).map_err(|error| error.to_string())?;

@@ -7,7 +7,7 @@ use barnabas_schema_client::{Error, Registry};
 use client::{Cluster, Properties};
 
 use super::announcements::{Survey, is_loopback};
-use super::{SERVERS, Service, credentials};
+use super::{SERVERS, Service, credentials, denials};
 use crate::connectors::Worker;
 use crate::{ToolExit, connecting};
 
@@ -68,6 +68,9 @@ impl Missing {
             }
             Missing::Unusable(reason) => (format!("The cluster's {title} cannot be used"), reason),
         };
+        if denials::is_about_access(reason) {
+            return format!("{start}: {reason}");
+        }
         format!("{start}: {}. To name its address, use --{}.", reason.trim_end_matches('.'), service.option())
     }
 
@@ -82,6 +85,8 @@ pub struct Search {
     properties: Properties,
     survey: Survey,
     tries_default_port: bool,
+    /// Any program may listen at the default port, so it gets the service's login only if this is set.
+    pub(super) trusts_default_port: bool,
 }
 
 impl Search {
@@ -92,8 +97,14 @@ impl Search {
         properties: Properties,
         cluster: Option<&Cluster>,
     ) -> Search {
-        let mut search =
-            Search { service, purpose, properties, survey: Survey::default(), tries_default_port: false };
+        let mut search = Search {
+            service,
+            purpose,
+            properties,
+            survey: Survey::default(),
+            tries_default_port: false,
+            trusts_default_port: false,
+        };
         let may_inherit =
             purpose != Purpose::AnyCluster && credentials::can_inherit(&search.properties, service);
         if (search.named_url().is_none() || may_inherit)
@@ -176,11 +187,19 @@ impl Search {
         }
     }
 
+    fn default_port_properties(&self) -> Properties {
+        let mut properties = self.properties.clone();
+        if !self.trusts_default_port {
+            properties.retain(|key, _| !key.contains("basic.auth.") && !key.contains("bearer.auth."));
+        }
+        properties.insert(self.service.key("url"), self.service.default_url().to_owned());
+        properties
+    }
+
     /// This service runs outside the nodes, so it gets nothing of the settings for the brokers.
     fn try_default_port(&self, has_endpoints: bool) -> Result<Found, String> {
         let url = self.service.default_url();
-        let mut properties = self.properties.clone();
-        properties.insert(self.service.key("url"), url.to_owned());
+        let properties = self.default_port_properties();
         let found = |warning| Ok(Found { properties: properties.clone(), warning });
         let own_id = self.survey.cluster_id.as_ref();
         let takes_any = self.purpose == Purpose::AnyCluster;
@@ -222,7 +241,7 @@ impl Search {
                     Err(Error::Refused { code: 400, .. }) if url.starts_with("http:") => {
                         return Err(format!("{url} responds with 400, so it may need https"));
                     }
-                    Err(refusal @ Error::Refused { .. }) => Err(refusal.to_string()),
+                    Err(refusal @ Error::Refused { .. }) => Err(ToolExit::from(refusal).into_message()),
                     outcome => Ok(outcome.map_err(|error| error.to_string())?),
                 };
                 (response, "/scope/clusters/kafka-cluster")
@@ -236,5 +255,18 @@ impl Search {
             let id = body.pointer(pointer).and_then(|id| id.as_str());
             id.map(str::to_owned).ok_or_else(|| format!("{url} does not name its cluster"))
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn the_default_port_gets_no_login() {
+        let given = b"connect.url=x\nconnect.basic.auth.user.info=a:b\nbearer.auth.token=t";
+        let given = client::parse_properties(given).unwrap();
+        let search = Search::start(Service::Connect, Purpose::Apply, given, None).await;
+        assert_eq!(Vec::from_iter(search.default_port_properties().into_keys()), ["connect.url"]);
     }
 }

@@ -1,5 +1,5 @@
 //! Decides whether a topic is written without a schema when no registry can tell whether it has one. Topics without a
-//! schema must stay writable for users without access to the registry, so the topic's last record serves as evidence.
+//! schema must stay writable for users without access to the registry, so the topic's last records serve as evidence.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use barnabas_schema_client::{Error, Registry, SchemaId};
 use client::{
     AclOperation, Consumer, ConsumerOptions, ConsumerRecord, EARLIEST, LATEST, Properties, TopicPartition,
 };
-use protocol::messages::describe_cluster_request::DescribeClusterRequest;
+use cluster_jobs::permissions::{allows, may};
 use protocol::messages::metadata_request::{MetadataRequest, MetadataRequestTopic};
 
 use super::{Missing, Purpose, REGISTRY_URL, Search, Service};
@@ -17,7 +17,7 @@ use crate::admin::Admin;
 use crate::options::Parsed;
 
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(3);
-/// The last offsets may be markers of transactions, or tombstones.
+/// The last offsets may be markers of transactions, tombstones, or records that lack their schema by mistake.
 const SAMPLE_OFFSETS: i64 = 10;
 
 /// The registry with the schemas of a topic. `None` means that records are written as they are.
@@ -39,7 +39,7 @@ pub async fn registry_for_writing(
                 let registry = super::registry(&found.accept())?;
                 match registry.version(&format!("{topic}-value"), None) {
                     Err(denial @ Error::Refused { status: 401 | 403, .. }) if !needs_schema => {
-                        Missing::Unusable(denial.to_string())
+                        Missing::Unusable(ToolExit::from(denial).into_message())
                     }
                     Err(error) if error.is_retriable() => return Err(error.into()),
                     _ => return Ok(Some(registry)),
@@ -48,16 +48,17 @@ pub async fn registry_for_writing(
             Err(missing) if needs_schema => return Err(missing.error(service)),
             Err(missing) => missing,
         };
-    let sample = tokio::time::timeout(SAMPLE_TIMEOUT, Box::pin(last_record(admin, topic))).await;
-    let has_schema = sample.ok().flatten().and_then(|record| has_schema_id(&record));
+    let has_schema =
+        tokio::time::timeout(SAMPLE_TIMEOUT, Box::pin(sample(admin, topic))).await.ok().flatten();
     let is_refused = match (&missing, has_schema) {
+        (Missing::Unusable(_), _) if is_named => true,
         (Missing::Absent(_), Some(true))
         | (Missing::Unknown(_), None)
         | (Missing::Unusable(_), Some(false)) => false,
         (Missing::Absent(_), _) | (Missing::Unknown(_), Some(false)) => return Ok(None),
         (_, Some(true)) => true,
         // These users can repair their access to the registry.
-        (Missing::Unusable(_), None) => is_named || may_read_broker_configs(admin).await,
+        (Missing::Unusable(_), None) => may_read_broker_configs(admin).await,
     };
     let mut cause = missing.describe(service);
     if has_schema == Some(true) {
@@ -84,19 +85,12 @@ fn has_schema_id(record: &ConsumerRecord) -> Option<bool> {
     if has_prefix && value.len() == size_of::<i64>() { None } else { Some(has_prefix) }
 }
 
-fn allows(operations: i32, operation: AclOperation) -> bool {
-    operations & 1 << operation as i8 != 0
-}
-
 async fn may_read_broker_configs(admin: &Admin) -> bool {
-    let request =
-        DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
-    let response = admin.call(&request).await;
-    response.is_ok_and(|cluster| allows(cluster.cluster_authorized_operations, AclOperation::DescribeConfigs))
+    matches!(may(admin, AclOperation::DescribeConfigs).await, Ok(Some(true)))
 }
 
-/// The last record with a value in the fullest partition, if there is one that the user may read.
-async fn last_record(admin: &Admin, topic: &str) -> Option<ConsumerRecord> {
+/// Whether one of the last values in the fullest partition has a schema id. `None` if no readable value tells.
+async fn sample(admin: &Admin, topic: &str) -> Option<bool> {
     let request = MetadataRequest {
         topics: Some(vec![MetadataRequestTopic { name: Some(topic.into()), ..Default::default() }]),
         allow_auto_topic_creation: false,
@@ -105,7 +99,7 @@ async fn last_record(admin: &Admin, topic: &str) -> Option<ConsumerRecord> {
     };
     let described = admin.call(&request).await.ok()?.topics.pop()?;
     // An attempt would be logged as denied.
-    if !allows(described.topic_authorized_operations, AclOperation::Read) {
+    if !allows(described.topic_authorized_operations, AclOperation::Read)? {
         return None;
     }
     let options = ConsumerOptions::from_properties(&Properties::new()).ok()?;
@@ -125,10 +119,10 @@ async fn last_record(admin: &Admin, topic: &str) -> Option<ConsumerRecord> {
     let mut consumer = Consumer::with_options(admin.cluster.with_own_connections(), options);
     consumer.assign([partition.clone()]);
     consumer.seek(&partition, range.start.max(range.end - SAMPLE_OFFSETS));
-    let mut last = None;
+    let mut has_schema = None;
     while consumer.position(&partition)? < range.end {
         let records = consumer.poll(Duration::from_millis(100)).await.ok()?;
-        last = records.into_iter().rfind(|record| record.value.is_some()).or(last);
+        has_schema = has_schema.max(records.iter().filter_map(has_schema_id).max());
     }
-    last
+    has_schema
 }

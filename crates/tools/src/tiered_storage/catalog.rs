@@ -192,5 +192,10 @@ fn decode(record: &client::ConsumerRecord, partition_count: i32) -> Result<Metad
 }
 
 fn unreadable(error: ToolExit) -> ToolExit {
-    ToolExit::error(format!("{METADATA_TOPIC} cannot be read: {}", error.into_message()))
+    let mut reason = error.into_message();
+    if crate::own_command::take_denial().is_some() {
+        let needs = cluster_jobs::permissions::Resource::Topic.needs(&["Read"], Some(METADATA_TOPIC));
+        reason = format!("{}. {}", reason.trim_end_matches('.'), crate::own_command::for_caller(&needs));
+    }
+    ToolExit::error(format!("{METADATA_TOPIC} cannot be read: {reason}"))
 }

@@ -39,15 +39,28 @@ fn an_ordinary_user_writes_with_schemas_and_is_told_when_that_fails() {
     shop(1, &format!("schemas list --schema-registry-url https://localhost:{}/other", port + 2), "TLS");
 
     user.run(0, "barnabas profiles set shop --config schema.registry.basic.auth.user.info=shop:wrong");
-    shop(1, "produce orders --value 5", "seem to have a schema");
+    shop(0, "produce orders --raw --value stray", "");
+    assert!(!shop(1, "produce orders --value 5", "seem to have a schema").contains("-url"));
     user.run(0, r"printf '\0\0\0\0\1abc' > long");
     shop(0, "produce notes --raw --format binary --file long", "");
     shop(0, "produce notes --value text", "written without a schema");
+    shop(
+        1,
+        &format!("produce notes --value text --schema-registry-url https://localhost:{}", port + 2),
+        "401",
+    );
 
     admin(1, "connectors list", "not passed on without TLS");
     user.run(0, "echo '{topics: [name: orders]}' > cluster.yaml");
     wait_until(|| admin(0, "topics list", "").contains("barnabas-connect-configs"));
     admin(1, "apply cluster.yaml --delete topics", "Name a worker with --connect-url");
+    shop(1, "connectors list", "'barnabas profiles set shop --share-login'");
+    user.run(0, "barnabas profiles set shop --share-login");
+    let grant = "acls allow shop --operation Describe --cluster";
+    shop(1, "connectors list", grant);
+    admin(0, grant, "");
+    shop(1, "connectors delete c", "acls allow shop --operation Alter --cluster");
+    shop(1, "schemas register t-value --file long.avsc", "acls allow shop --operation Write --topic t\n");
 }
 
 #[test]

@@ -232,6 +232,7 @@ fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
     run(&user, 0, "barnabas consume t --last 2", r#"{"is_paid":true,"coins":4}"#);
     schemas(0, "delete t-value t-value2", "Deleted");
     assert_eq!(schemas(0, "list --json", ""), "[]\n");
+    schemas(1, "delete t-value", "add --permanent");
     schemas(0, "delete t-value --permanent", "permanently");
     schemas(1, "delete t-value --permanent", "40401");
     node.stop();
@@ -269,6 +270,8 @@ fn a_connector_is_created_changed_and_deleted() {
     run(&user, 0, "barnabas connectors describe c", "  topic=z\n");
     run(&user, 1, "barnabas connectors delete none c", "Deleted connector c.");
     run(&user, 0, "barnabas connectors create d --file saved.json", "\"topik\" is unknown");
+    run(&user, 1, "barnabas connectors update d --file saved.json", "is for the connector c.");
+    run(&user, 0, "barnabas connectors update d --file saved.json --config name=d", "Changed");
     node.stop();
 }
 
@@ -293,7 +296,9 @@ fn a_profile_logs_in_and_keeps_its_password_private() {
     assert!(!user.expect(0, "barnabas profiles show alice", "sasl.jaas.config=[hidden]").contains("canary"));
     user.expect(0, "stat -c %a .config/barnabas/profiles/alice.properties", "600");
     assert_eq!(user.run(0, "barnabas completion -- barnabas topics list --profile ''"), "admin\nalice\n");
-    user.expect(0, "echo new | barnabas profiles set alice --user alice", "keeps its earlier credentials");
+    user.run(0, "echo new | barnabas profiles set alice --user alice");
+    assert!(!user.read(".config/barnabas/profiles/alice.properties").contains("canary"));
+    user.expect(0, "echo new | barnabas profiles set alice --user bob", "keeps its earlier credentials");
     user.expect(
         1,
         "barnabas profiles set alice --user alice --config security.protocol=SSL",

@@ -163,12 +163,20 @@ fn a_denied_command_prints_a_grant_that_suffices() {
         "topics alter a.b --partitions 9",
         "topics delete orders",
         "users list",
+        "tiered-storage status",
+        &format!("client-metrics --bootstrap-server 127.0.0.1:{} --list", node.port),
     ] {
         let output = user.run(1, &as_alice(line));
         let grant = output.lines().find_map(|line| line.split_once("To grant it: ")).expect(&output).1;
-        user.run(0, &format!("{AS_ADMIN} {}", grant.replace("USER", "alice")));
+        user.run(0, &format!("{AS_ADMIN} {grant}"));
         user.run(0, &as_alice(line));
     }
+    let features = as_alice(&format!("features --bootstrap-server 127.0.0.1:{}", node.port));
+    user.expect(
+        1,
+        &format!("{features} upgrade --feature share.version=1"),
+        "alice --operation Alter --cluster",
+    );
 }
 
 #[test]
