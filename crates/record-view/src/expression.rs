@@ -6,6 +6,8 @@
 
 use std::cell::OnceCell;
 use std::cmp::Ordering;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
 
 use bigdecimal::BigDecimal;
 use jiff::fmt::temporal::Pieces;
@@ -31,6 +33,14 @@ const EXAMPLE: &str = "Write it like amount > 100 and country == \"DE\"";
 pub struct Expression {
     root: Node,
     fields: Vec<Field>,
+    /// One for each field.
+    uses: Vec<FieldUse>,
+}
+
+#[derive(Default)]
+struct FieldUse {
+    was_read: AtomicBool,
+    was_found: AtomicBool,
 }
 
 enum Node {
@@ -69,25 +79,37 @@ impl Expression {
         let tree = minijinja::machinery::parse_expr(text)
             .map_err(|error| format!("{}. {EXAMPLE}", error.detail().unwrap_or("it is incomplete")))?;
         let mut reader = Reader { text, fields: Vec::new() };
-        Ok(Expression { root: reader.node(&tree)?, fields: reader.fields })
+        let root = reader.node(&tree)?;
+        let uses = reader.fields.iter().map(|_| FieldUse::default()).collect();
+        Ok(Expression { root, fields: reader.fields, uses })
+    }
+
+    pub fn missing_fields(&self) -> Vec<String> {
+        let fields = self.fields.iter().zip(&self.uses);
+        let missing = fields.filter(|(_, used)| used.was_read.load(Relaxed) && !used.was_found.load(Relaxed));
+        missing.map(|(field, _)| field.label()).collect()
     }
 
     /// `text` gives the key or the value. It is called only for a part that the condition needs.
     pub fn holds<T: AsRef<[u8]>>(&self, text: impl Fn(bool) -> Option<T>) -> bool {
         let parts = [OnceCell::new(), OnceCell::new()];
         let values = vec![OnceCell::new(); self.fields.len()];
-        let read = |Field { is_of_key, path }: &Field| {
+        let read = |index: usize| {
+            let Field { is_of_key, path } = &self.fields[index];
             let Some(part) = parts[usize::from(*is_of_key)].get_or_init(|| text(*is_of_key)) else {
                 return Scalar::Null;
             };
             let bytes = part.as_ref();
-            match path.first(bytes) {
+            let found = path.first(bytes);
+            self.uses[index].was_read.store(true, Relaxed);
+            self.uses[index].was_found.fetch_or(found.is_some() || path.is_empty(), Relaxed);
+            match found {
                 Some(json) => Scalar::of_json(&json),
                 None if path.is_empty() => Scalar::Text(String::from_utf8_lossy(bytes).into_owned()),
                 None => Scalar::Null,
             }
         };
-        self.root.holds(&|index| values[index].get_or_init(|| read(&self.fields[index])))
+        self.root.holds(&|index| values[index].get_or_init(|| read(index)))
     }
 }
 

@@ -93,6 +93,11 @@ impl Filter {
         self.field.is_none() && self.expression.is_none() && patterns.iter().all(|pattern| pattern.is_none())
     }
 
+    /// The fields of the condition that no tested record has had: misspelled names, or texts without their quotes.
+    pub fn missing_fields(&self) -> Vec<String> {
+        self.expression.as_ref().map(Expression::missing_fields).unwrap_or_default()
+    }
+
     /// Fails if `selects` could not decide about a record.
     pub fn check(&self) -> Result<(), String> {
         let mut patterns = [&self.anywhere, &self.key, &self.value, &self.header].into_iter().flatten();
@@ -105,8 +110,16 @@ impl Filter {
     pub fn selects(&self, record: &Record<'_>, decoder: &Decoder) -> bool {
         let [of_key, of_value] = record.places();
         let text = |bytes, place| decoder.searchable(bytes, place, TEXT_BYTES_MAX);
-        let in_key = |pattern| record.key.is_some_and(|key| finds(pattern, &text(key, of_key)));
-        let in_value = |pattern| record.value.is_some_and(|value| finds(pattern, &text(value, of_value)));
+        let in_part = |pattern: &Pattern, bytes, place| {
+            let text = text(bytes, place);
+            // The text has only the Base64 of a Protobuf `Any` whose type is unknown.
+            finds(pattern, &text)
+                || *text != *bytes
+                    && memchr::memmem::find(&text, b"\"@bytes\"").is_some()
+                    && pattern.is_match(bytes)
+        };
+        let in_key = |pattern| record.key.is_some_and(|key| in_part(pattern, key, of_key));
+        let in_value = |pattern| record.value.is_some_and(|value| in_part(pattern, value, of_value));
         let in_headers = |pattern| record.headers().any(|header| in_header(pattern, header, decoder));
         let in_field = |path: &FieldPath| {
             let test =

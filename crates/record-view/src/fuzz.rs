@@ -72,7 +72,13 @@ fn numbers_and_windowed_keys_never_fail_and_are_never_silently_decoded() {
             [&long[*pick(&[0, 4], random)..], &time.repeat(2)[..*pick(&[0, 8, 12, 16], random)]].concat();
         let decoded = decoder.decode(&key, Place::Key { id: None }, usize::MAX);
         assert!(decoded.schema.is_none() || decoded.doubt.is_some(), "{key:?}");
-        assert!(decoder.take_notices().iter().all(|notice| matches!(notice, Notice::Doubt(_))), "{key:?}");
+        assert!(
+            decoder
+                .take_notices()
+                .iter()
+                .all(|notice| matches!(notice, Notice::Doubt(_) | Notice::PossibleSchema(_))),
+            "{key:?}"
+        );
     });
 }
 

@@ -39,7 +39,7 @@ pub struct MessageSchema {
     is_in_header: bool,
     /// Why the bytes are not decoded with the schema.
     #[serde(skip_serializing_if = "Option::is_none")]
-    problem: Option<String>,
+    pub problem: Option<String>,
 }
 
 /// Why a record may not be shown, selected or counted as its producer has meant it.
@@ -50,15 +50,20 @@ pub enum Notice {
     Mismatch(String),
     /// The registry is down or refuses the user, so the next records will fail too.
     RegistryFailure(Error),
+    /// The bytes are decoded with a schema, but may be a number.
     Doubt(String),
+    /// The bytes are not decoded, but may have a schema.
+    PossibleSchema(String),
 }
 
 /// The schemas of one reader, which may read several topics.
 #[derive(Default)]
 pub struct Schemas {
     lookups: Option<Lookups>,
-    /// For ids that may be none. Many failures of these must not stop the lookups of real ids.
-    tentative_lookups: Option<Lookups>,
+    /// For ids that may be none. Many failures of these must not stop the lookups of real ids, nor those of the other side.
+    tentative_keys: Option<Lookups>,
+    tentative_values: Option<Lookups>,
+    is_exhaustive: bool,
     pub(crate) is_readable: bool,
     responses: Mutex<Responses>,
     /// The topics in which an id has decoded keys or values that cannot be numbers.
@@ -96,9 +101,21 @@ pub(crate) struct SchemaValue {
 impl Schemas {
     /// With `is_readable`, decimals, dates and the other logical types appear as people write them.
     pub fn new(registry: Option<Registry>, is_readable: bool) -> Arc<Schemas> {
-        let lookups = registry.clone().map(Lookups::new);
-        let tentative_lookups = registry.map(Lookups::new);
-        Arc::new(Schemas { lookups, tentative_lookups, is_readable, ..Schemas::default() })
+        Arc::new(Schemas { is_readable, ..Schemas::of(registry) })
+    }
+
+    /// For a reader that shares no thread with others: it looks up each likely id, however many have failed before.
+    pub fn exhaustive(registry: Option<Registry>, is_readable: bool) -> Arc<Schemas> {
+        Arc::new(Schemas { is_readable, is_exhaustive: true, ..Schemas::of(registry) })
+    }
+
+    fn of(registry: Option<Registry>) -> Schemas {
+        Schemas {
+            tentative_keys: registry.clone().map(Lookups::new),
+            tentative_values: registry.clone().map(Lookups::new),
+            lookups: registry.map(Lookups::new),
+            ..Schemas::default()
+        }
     }
 
     /// Whether the bytes are a number, which a caller that decodes by itself must not take for a schema id.
@@ -119,9 +136,9 @@ impl Schemas {
         let is_certain = is_expected || header.is_some();
         let may_be_number = !is_certain && lookalikes::may_be_number(bytes);
         let is_tentative = may_be_number || (!is_certain && lookalikes::may_be_random(framed.id));
-        let lookups = if is_tentative { &self.tentative_lookups } else { &self.lookups };
-        let outcome = self.decode(lookups.as_ref(), framed);
         let side = side(place);
+        let stored = self.look_up(framed.id, topic, side, is_tentative);
+        let outcome = stored.and_then(|stored| self.decode(stored, framed));
         let (has_schema, doubt) = match &outcome {
             Ok(value) if may_be_number => self.judge_fit(framed.id, topic, side, value.format),
             Ok(_) => {
@@ -136,8 +153,8 @@ impl Schemas {
         if has_schema && let Err(error) = &outcome {
             self.note(self.notice_of(error));
         }
-        if let Some(doubt) = &doubt {
-            self.note(Notice::Doubt(doubt.clone()));
+        if let Some(doubt) = doubt.clone() {
+            self.note(if has_schema { Notice::Doubt(doubt) } else { Notice::PossibleSchema(doubt) });
         }
         let reading = Reading { id: framed.id, is_in_header: header.is_some(), outcome };
         Verdict { reading: has_schema.then_some(reading), doubt }
@@ -160,15 +177,16 @@ impl Schemas {
         let subjects = uses.iter().filter_map(|entry| entry["subject"].as_str());
         match subjects.map(|subject| (lookalikes::relation(subject, topic, side), subject)).min() {
             Some((Relation::Own, _)) => (true, None),
-            Some((Relation::Foreign, subject)) => {
+            // Archives and copies hold the values of other topics under any name, and few values are a `Long`.
+            Some((Relation::Foreign, subject)) if side == "key" => {
                 let format = serde_json::json!(format);
                 let doubt = format!(
-                    "The {side} is taken for a number, but also fits the schema of {subject}. To decode it with that, \
-                     choose the {side} format {format}."
+                    "The key fits the schema of {subject}, but is more likely a number, so that schema is not used. \
+                     Choose the key format \"int64\", \"hex\" or {format}."
                 );
                 (false, Some(doubt))
             }
-            Some((Relation::Possible, _)) | None => {
+            _ => {
                 let doubt = format!(
                     "The {side} is decoded with the schema {number}, but could also be a number. If it is one, choose \
                      the {side} format \"int64\" or \"hex\"."
@@ -186,8 +204,11 @@ impl Schemas {
                 Some(format!("The {side} may have a schema, which cannot be looked up: {error}")),
             );
         }
-        let versions = self.list(format!("/subjects/{}-{side}/versions", escape(topic)));
-        (!versions.is_empty(), None)
+        (self.has_subject(topic, side), None)
+    }
+
+    fn has_subject(&self, topic: &str, side: &str) -> bool {
+        !self.list(format!("/subjects/{}-{side}/versions", escape(topic))).is_empty()
     }
 
     fn prove(&self, id: SchemaId, topic: &str, side: &'static str) {
@@ -215,8 +236,28 @@ impl Schemas {
         }
     }
 
-    fn decode(&self, lookups: Option<&Lookups>, framed: Framed<'_>) -> Result<SchemaValue, Error> {
-        let stored = lookups.ok_or_else(|| Error::Config(NO_REGISTRY.to_owned()))?.schema(framed.id)?;
+    fn look_up(
+        &self,
+        id: SchemaId,
+        topic: &str,
+        side: &str,
+        is_tentative: bool,
+    ) -> Result<Arc<Stored>, Error> {
+        let lookups = match (is_tentative, side) {
+            (false, _) => &self.lookups,
+            (true, "key") => &self.tentative_keys,
+            (true, _) => &self.tentative_values,
+        };
+        let lookups = lookups.as_ref().ok_or_else(|| Error::Config(NO_REGISTRY.to_owned()))?;
+        let outcome = lookups.schema(id);
+        let has_given_up = matches!(&outcome, Err(Error::Schema(reason)) if reason.contains("not looked up"));
+        if has_given_up && self.is_exhaustive && (!is_tentative || self.has_subject(topic, side)) {
+            return lookups.registry().schema(id, "");
+        }
+        outcome
+    }
+
+    fn decode(&self, stored: Arc<Stored>, framed: Framed<'_>) -> Result<SchemaValue, Error> {
         let schema = &stored.schema;
         let (message, payload) = framed.payload(schema.format())?;
         let value = match self.is_readable {
@@ -298,4 +339,51 @@ fn side(place: Place<'_>) -> &'static str {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Conditions, Decoder, Filter, Record};
+
+    const VALUE: Place<'static> = Place::Value { key: b"", id: None };
+
+    fn register(registry: &Registry, format: registry::Format, text: &str) {
+        // Unlike `Registry::register`, this leaves the cache empty.
+        let body = serde_json::json!({ "schemaType": format!("{format:?}").to_uppercase(), "schema": text });
+        registry.call("POST", "/subjects/orders-value/versions", Some(&body)).unwrap();
+    }
+
+    #[test]
+    fn values_are_decoded_in_any_topic_and_after_many_unknown_ids() {
+        for (topic, place, payload) in [
+            ("archive", Place::Key { id: None }, &b"ab"[..]),
+            ("archive", Place::Key { id: None }, b"abc"),
+            ("orders", VALUE, b"abc"),
+        ] {
+            let registry = Registry::in_memory();
+            register(&registry, registry::Format::Avro, r#""string""#);
+            let decoder = Decoder::new(topic, Default::default(), Schemas::exhaustive(Some(registry), true));
+            for id in 50..170 {
+                assert_eq!(decoder.by_schema(&[&[0, 0, 0, 0, id], payload].concat(), place), None);
+            }
+            let text = &payload[1..];
+            let value = [&[0, 0, 0, 0, 1, 2 * text.len() as u8], text].concat();
+            assert!(decoder.by_schema(&value, VALUE).is_some(), "{topic} {payload:?}");
+        }
+    }
+
+    #[test]
+    fn a_search_finds_text_in_an_any_of_unknown_type() {
+        let registry = Registry::in_memory();
+        let schema = r#"syntax = "proto3"; import "google/protobuf/any.proto"; message M { google.protobuf.Any a = 1; }"#;
+        register(&registry, registry::Format::Protobuf, schema);
+        let decoder = Decoder::new("orders", Default::default(), Schemas::new(Some(registry), true));
+        let value = b"\0\0\0\0\x01\0\x0a\x0f\x0a\x03x/Y\x12\x08\x0a\x06banana";
+        assert!(decoder.by_schema(value, VALUE).unwrap().contains("@bytes"));
+        let mut record = Record::default();
+        record.value = Some(value);
+        let filter = Filter::new(&Conditions { anywhere: "banana", ..Default::default() }).unwrap();
+        assert!(filter.selects(&record, &decoder));
+    }
 }

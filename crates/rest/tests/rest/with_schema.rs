@@ -175,11 +175,10 @@ fn a_long_is_not_taken_for_another_topics_schema_id(web: &Web) {
     create_topic(web, "longs", 1);
     // With its schema id, this value has the eight bytes of a Long.
     send(web, "ids", &[json!({"type": "AVRO", "schema": "\"long\"", "data": 100_000})]);
-    send(web, "longs", &[stream(web, "ids", "&format=binary")[0]["value"].clone()]);
-    for (topic, query, expected) in
-        [("ids", "", "AVRO"), ("longs", "", "BINARY"), ("longs", "&format=avro", "AVRO")]
-    {
-        assert_eq!(stream(web, topic, query)[0]["value"]["type"], expected, "{topic}{query}");
+    let bytes = stream(web, "ids", "&format=binary")[0]["value"].clone();
+    web.post(&format!("{}/topics/longs/records", root(web)), &json!({"key": bytes, "value": bytes}));
+    for (side, expected) in [("key", "BINARY"), ("value", "AVRO")] {
+        assert_eq!(stream(web, "longs", "")[0][side]["type"], expected, "{side}");
     }
 }
 

@@ -75,6 +75,7 @@ impl Printer {
 
     /// Ends the output. A read that has failed or was interrupted prints no count.
     pub fn finish(mut self, outcome: Result<(), ToolExit>) -> Result<(), ToolExit> {
+        self.view.warn_of_missing_fields();
         self.out.flush().map_err(cannot_write).and(outcome)?;
         if let Output::Counts(counts) = &self.output {
             print_counts(counts, self.as_json);
@@ -114,6 +115,10 @@ impl Printer {
             }
         }
         self.view.report(record, decoder)?;
+        // A pipe gets only what the flags ask for.
+        if self.is_terminal && !self.as_json && !self.view.topics.is_single() {
+            self.write(&Content::Bytes(record.topic.as_bytes()), "\t").map_err(cannot_write)?;
+        }
         let written = match self.as_json {
             true => writeln!(self.out, "{}", json_line(record, &headers, &key, &value)),
             false => self.write_text(&headers, &key, &value),
@@ -199,7 +204,9 @@ fn print_counts(counts: &Counts, as_json: bool) {
     let width = counts.total().to_string().len().max("COUNT".len());
     say!("{:width$}  VALUE", "COUNT");
     for (value, count) in groups {
-        say!("{count:<width$}  {}", unquoted(value).replace(char::is_control, "?"));
+        let text = unquoted(value);
+        let shown = if matches!(text.trim(), "" | "null") { value } else { &text };
+        say!("{count:<width$}  {}", shown.replace(char::is_control, "?"));
     }
 }
 

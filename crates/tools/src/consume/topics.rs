@@ -1,11 +1,15 @@
 //! The topics that are read: those with the given names, or those that match a pattern.
 
+use std::collections::BTreeSet;
+
 use client::{Error, ErrorCode, TopicPartition};
+use cluster_jobs::topic_owners::is_of_service;
 use regex::Regex;
 
 use crate::ToolExit;
 use crate::admin::Admin;
 use crate::options::Parsed;
+use crate::own_command::explain_denial;
 
 #[derive(Clone)]
 pub enum Topics {
@@ -34,11 +38,15 @@ impl Topics {
         Ok(Topics::Named(names))
     }
 
+    pub fn is_single(&self) -> bool {
+        matches!(self, Topics::Named(names) if names.len() == 1)
+    }
+
     /// A partition in a message: its number, and its topic if there can be several.
     pub fn label(&self, partition: &TopicPartition) -> String {
-        match self {
-            Topics::Named(names) if names.len() == 1 => partition.partition.to_string(),
-            _ => format!("{} of {}", partition.partition, partition.topic),
+        match self.is_single() {
+            true => partition.partition.to_string(),
+            false => format!("{} of {}", partition.partition, partition.topic),
         }
     }
 
@@ -54,6 +62,7 @@ impl Topics {
             let numbers = match crate::topics::chosen_partitions(admin, name, wanted).await {
                 // A broker's refusal does not say which topic it means.
                 Err(ToolExit::Error(text)) if names.len() > 1 => {
+                    explain_denial("consume", &["--topic".to_owned(), name.clone()]);
                     return Err(ToolExit::error(format!("{name}: {text}")));
                 }
                 outcome => outcome?,
@@ -69,16 +78,19 @@ impl Topics {
         Ok(partitions)
     }
 
-    /// All partitions of the topics that exist. As in Kafka's consumer, a pattern matches no internal topic.
+    /// All partitions of the topics that exist. A pattern matches no topic that the console hides as internal.
     pub async fn current_partitions(&self, admin: &Admin) -> Result<Vec<TopicPartition>, Error> {
         let names: Option<Vec<&str>> = match self {
             Topics::Named(names) => Some(names.iter().map(String::as_str).collect()),
             Topics::Matching(_) => None,
         };
         let mut partitions = Vec::new();
-        for topic in admin.metadata(names.as_deref()).await?.topics {
+        let topics = admin.metadata(names.as_deref()).await?.topics;
+        let existing: BTreeSet<&str> = topics.iter().filter_map(|topic| topic.name.as_deref()).collect();
+        for topic in &topics {
             let name = topic.name.as_deref().unwrap_or_default();
-            if matches!(self, Topics::Matching(pattern) if topic.is_internal || !pattern.is_match(name)) {
+            let is_internal = topic.is_internal || is_of_service(name, &|other| existing.contains(other));
+            if matches!(self, Topics::Matching(pattern) if is_internal || !pattern.is_match(name)) {
                 continue;
             }
             match Error::check(topic.error_code, None) {

@@ -25,7 +25,7 @@ pub enum Content<'a> {
 }
 
 pub struct View {
-    topics: Topics,
+    pub topics: Topics,
     filter: Filter,
     formats: Formats,
     has_key_format: bool,
@@ -37,6 +37,10 @@ pub struct View {
     registry_advice: String,
     /// Whether records that are not decoded make the result wrong.
     needs_fields: bool,
+    /// Whether the user could repair the access to the cluster's registry.
+    is_operator: bool,
+    /// Whether this is a dump that can select a record without the tombstone of its key.
+    may_revive_keys: bool,
     decoders: BTreeMap<Arc<str>, Rc<Decoder>>,
     warnings: BTreeSet<&'static str>,
 }
@@ -62,9 +66,13 @@ impl View {
         };
         let filter = Filter::new(&conditions).map_err(ToolExit::error)?;
         warn_of_unused(parsed, &filter);
+        let is_dump = parsed.values("format") == ["dump"];
+        let beyond_key = ["search", "search-value", "search-header", "field", "filter"];
         Ok(View {
             topics,
-            needs_fields: !filter.selects_all() || parsed.has("group-by"),
+            needs_fields: !filter.selects_all() || parsed.has("group-by") || is_dump,
+            is_operator: false,
+            may_revive_keys: is_dump && beyond_key.iter().any(|name| parsed.has(name)),
             filter,
             formats: Formats {
                 key: choice(parsed, "key-format", Format::NAMES)?,
@@ -76,13 +84,16 @@ impl View {
             is_raw: parsed.has("raw"),
             schemas: Schemas::new(None, !parsed.has("raw")),
             pending_registry: None,
-            registry_advice: "To decode it, give --schema-registry-url".to_owned(),
+            registry_advice:
+                "To decode it, give --schema-registry-url. To take the bytes as they are, add --raw."
+                    .to_owned(),
             decoders: BTreeMap::new(),
             warnings: BTreeSet::new(),
         })
     }
 
-    pub fn set_registry(&mut self, registry: PendingRegistry) {
+    pub fn set_registry(&mut self, registry: PendingRegistry, is_operator: bool) {
+        self.is_operator = is_operator;
         self.pending_registry = Some(registry);
     }
 
@@ -93,8 +104,9 @@ impl View {
         self.decoders.clear();
         if let Err(error) = &registry {
             self.registry_advice = error.clone().into_message();
+            self.needs_fields |= self.is_operator;
         }
-        self.schemas = Schemas::new(registry.unwrap_or_default(), !self.is_raw);
+        self.schemas = Schemas::exhaustive(registry.unwrap_or_default(), !self.is_raw);
     }
 
     pub fn decoder(&mut self, topic: &Arc<str>) -> Rc<Decoder> {
@@ -111,7 +123,23 @@ impl View {
         let is_selected = self.filter.selects(&Record::of_consumer(record), &decoder);
         self.filter.check().map_err(ToolExit::error)?;
         self.report(record, &decoder)?;
+        if self.may_revive_keys && !is_selected && record.key.is_some() && record.value.is_none() {
+            let detail = "If the dump has older records of deleted keys, a replay brings these keys back.";
+            self.warn("is a tombstone that the filter leaves out", record, detail);
+        }
         Ok(is_selected)
+    }
+
+    pub fn warn_of_missing_fields(&self) {
+        for field in self.filter.missing_fields() {
+            let advice = match field.as_str() {
+                "_topic" | "_partition" => "Only --group-by knows it. Name the topics, or use --partition.",
+                _ => "Check its spelling and its case. If it is a text, put it in quotes.",
+            };
+            eprintln!(
+                "WARN --filter has found the field {field} in no record, and takes it for null. {advice}"
+            );
+        }
     }
 
     /// Bytes stay as they are, unless they have a schema or a flag says how to read them. Pipes rely on that.
@@ -163,11 +191,11 @@ impl View {
             return Ok(());
         }
         for notice in decoder.take_notices() {
+            if self.needs_fields && !matches!(notice, Notice::Doubt(_)) {
+                tool_exit::note_failure();
+            }
             match notice {
                 Notice::NoRegistry => {
-                    if self.needs_fields {
-                        tool_exit::note_failure();
-                    }
                     self.warn("seems to have a schema", record, &self.registry_advice.clone());
                 }
                 Notice::UnknownSchema(reason) => {
@@ -177,6 +205,9 @@ impl View {
                     self.fail("does not fit its schema, and is taken as it is", record, &reason)
                 }
                 Notice::RegistryFailure(error) => return Err(error.into()),
+                Notice::PossibleSchema(doubt) => {
+                    self.warn("is taken as it is without --key-format or --value-format", record, &doubt)
+                }
                 Notice::Doubt(doubt) => {
                     self.warn("is ambiguous without --key-format or --value-format", record, &doubt)
                 }

@@ -25,6 +25,16 @@ fn topics_are_searched_and_counted_together() {
         assert_eq!(run(&user, 0, &format!("barnabas consume {flags}"), ""), expected, "{flags}");
     }
     run(&user, 0, "barnabas consume a1 --group-by N", "Check its spelling");
+    run(&user, 0, "barnabas consume a1 --filter 'n == DE' --count", "the field DE in no record");
+    run(
+        &user,
+        0,
+        "barnabas produce ba1 --key= --tombstone; barnabas consume ba1 --group-by _key",
+        "1      \"\"",
+    );
+    run(&user, 0, "barnabas consume ba1 --format dump --search tea", "is a tombstone");
+    run(&user, 0, r"printf '\0\0\0\0\1x' | barnabas produce ba1 --raw", "");
+    run(&user, 1, "barnabas consume ba1 --format dump", "add --raw");
     run(&user, 1, "barnabas consume a1 --value-format int64", "does not have the chosen format");
     run(&user, 1, "barnabas consume --pattern a", "No topic");
     run(&user, 1, "barnabas consume a1 --count --follow", "--follow");
@@ -67,5 +77,9 @@ fn a_long_is_not_taken_for_another_topics_schema_id() {
     run(&user, 0, "barnabas consume longs --last 1 --key-format avro", "-761614");
     send("own", r"\x01\x31\x2d\x00");
     run(&user, 1, "barnabas consume own --keys", "does not fit its schema");
+    run(&user, 1, "barnabas consume longs --group-by _key", "more likely a number");
+    run(&user, 0, "barnabas produce longs --subject own-key --value 10000", "");
+    run(&user, 0, "barnabas consume longs --last 1", "10000\n");
+    run(&user, 1, "barnabas consume --pattern '_.*'", "No topic");
     node.stop();
 }
