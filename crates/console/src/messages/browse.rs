@@ -132,7 +132,16 @@ impl Browse {
                 sink.progress(self.progress()).await;
             }
         }
-        if let Some(summary) = self.selection.export.summary(self.undecoded) {
+        if self.undecoded > 0 && self.selection.output.is_file() {
+            let text = format!(
+                "Messages that a schema does not decode with certainty may be missing or misread ({} in all). Choose \
+                 the formats of the key and the value, or download CSV or JSON without conditions and columns.",
+                self.undecoded
+            );
+            return Err(ApiError::new(422, text));
+        }
+        let missing_fields = self.selection.filter.missing_fields();
+        if let Some(summary) = self.selection.export.summary(self.undecoded, missing_fields) {
             sink.event(&summary).await;
         }
         Ok(())

@@ -39,8 +39,10 @@ pub enum Event {
         count: u64,
         /// The most frequent first.
         groups: Vec<Group>,
-        /// The records that were searched or grouped as bytes, because their schemas could not decode them.
+        /// The records that may be counted wrongly, because their schemas could not decode them with certainty.
         undecoded: u64,
+        /// The fields of `filter` that no record has had.
+        missing_fields: Vec<String>,
     },
     End(Progress),
     Error(ApiError),
@@ -135,7 +137,7 @@ impl Output {
             Output::Events => json_line(&Event::Message(Box::new(message))),
             Output::Csv => {
                 let (numbers, texts) = message.csv_cells();
-                csv_row(numbers.iter().map(i64::to_string).chain(texts.iter().map(|text| inert(text))))
+                csv_row(numbers.iter().map(i64::to_string).chain(texts.iter().map(|text| csv_text(text))))
             }
             _ => json_line(&message),
         }
@@ -147,6 +149,12 @@ fn json_line(value: &impl Serialize) -> Vec<u8> {
     line.push(b'\n');
     line.shrink_to_fit();
     line
+}
+
+pub fn csv_text(text: &str) -> String {
+    // A negative number is no formula, also as a string, which is how a decimal arrives.
+    let is_negative = text.starts_with('-') && text.parse::<f64>().is_ok_and(f64::is_finite);
+    if is_negative { text.to_owned() } else { inert(text) }
 }
 
 pub fn csv_row(cells: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Vec<u8> {
@@ -227,7 +235,10 @@ impl Sink {
                 self.progress(progress).await;
                 self.event(&Event::Error(error)).await;
             }
-            Err(error) => return break_off(&self.pieces, self.output, error).await,
+            Err(error) => {
+                self.flush().await;
+                return break_off(&self.pieces, self.output, error).await;
+            }
         }
         let _ = self.pieces.send(Ok(Bytes::new())).await;
     }

@@ -7,7 +7,7 @@ use record_files::dump;
 use record_view::{Counts, Decoder, Field, Fields, Record, unquoted};
 use serde_json::json;
 
-use super::events::{Event, Group, Output, csv_row};
+use super::events::{Event, Group, Output, csv_row, csv_text};
 use super::message::Message;
 use super::scan::WHOLE_RECORD_BYTES_MAX;
 use super::single;
@@ -87,12 +87,12 @@ impl Export {
     }
 
     /// The result of a count.
-    pub fn summary(&self, undecoded: u64) -> Option<Event> {
+    pub fn summary(&self, undecoded: u64, missing_fields: Vec<String>) -> Option<Event> {
         let Export::Counts(counts) = self else { return None };
         let counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
         let groups = counts.groups().unwrap_or_default().into_iter();
         let groups = groups.map(|(value, count)| Group { value: value.to_owned(), count }).collect();
-        Some(Event::Count { count: counts.total(), groups, undecoded })
+        Some(Event::Count { count: counts.total(), groups, undecoded, missing_fields })
     }
 }
 
@@ -154,8 +154,5 @@ fn csv_cell(json: &str) -> String {
     if json == "null" {
         return String::new();
     }
-    let text = unquoted(json);
-    // A negative number is no formula, also as a string, which is how a decimal arrives.
-    let is_negative = text.starts_with('-') && text.parse::<f64>().is_ok_and(f64::is_finite);
-    if is_negative { text.into_owned() } else { inert(&text) }
+    csv_text(&unquoted(json))
 }

@@ -142,11 +142,24 @@ impl Message {
 
     /// The cells below `CSV_COLUMNS`: numbers, then texts.
     pub fn csv_cells(self) -> ([i64; 3], [String; 4]) {
-        let text = |content: Option<Content>| content.map(|content| content.text).unwrap_or_default();
+        let mut problems = Vec::from_iter(self.problem);
+        for content in self.key.iter().chain(&self.value) {
+            problems.extend(content.schema.as_ref().and_then(|schema| schema.problem.clone()));
+            problems.extend(content.doubt.clone());
+        }
+        let text = |content: Option<Content>| match content {
+            // A cell has escapes in place of line breaks, which would make indented JSON invalid.
+            Some(Content { format: Format::Json | Format::JsonSchema, text, .. })
+                if text.contains(char::is_control) =>
+            {
+                record_files::compact(&text)
+            }
+            content => content.map(|content| content.text).unwrap_or_default(),
+        };
         let headers =
             self.headers.into_iter().map(|header| format!("{}={}", header.name, text(header.value)));
         let headers = headers.collect::<Vec<_>>().join("; ");
-        let texts = [text(self.key), text(self.value), headers, self.problem.unwrap_or_default()];
+        let texts = [text(self.key), text(self.value), headers, problems.join("; ")];
         ([self.partition.into(), self.offset, self.timestamp], texts)
     }
 }

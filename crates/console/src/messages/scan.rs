@@ -71,7 +71,7 @@ pub struct Scan {
     pub record_bytes: usize,
     /// The timestamps of the first and the last of those records.
     pub times: Option<(i64, i64)>,
-    /// The records of a complete selection that their schemas could not decode.
+    /// The records of a complete selection that their schemas could not decode, or not with certainty.
     pub undecoded: u64,
     failure: Option<ApiError>,
 }
@@ -145,14 +145,16 @@ impl Scan {
             _ => true,
         };
         let line = if is_selected { export.line(self.partition, found, decoder, *output)? } else { None };
-        // Whole records keep their bytes without a schema. Conditions and fields would silently find nothing.
-        let needs_schemas = !filter.selects_all() || matches!(export, Export::Columns(_) | Export::Counts(_));
+        // A whole message names its own problem. Conditions and fields would silently find nothing.
+        let needs_schemas = !filter.selects_all() || !matches!(export, Export::Messages);
         if *is_complete && needs_schemas {
             let mut is_undecoded = false;
             for notice in decoder.take_notices() {
                 match notice {
                     Notice::RegistryFailure(error) => return Err(error.into()),
-                    Notice::Doubt(_) => {}
+                    Notice::PossibleSchema(_) => is_undecoded = true,
+                    // A dump keeps the bytes, and is the way to repair such records.
+                    _ if is_selected && *output == Output::Dump => {}
                     _ => is_undecoded = true,
                 }
             }

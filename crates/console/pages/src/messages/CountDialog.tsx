@@ -15,8 +15,8 @@ import {
   Visible,
   visibleText,
 } from "../kit";
-import { allMatchesUrl, type Count, type ReadEvent, type ReadQuery, readEvents } from "./api";
-import { cellText, labelOf } from "./fields";
+import { allMatchesUrl, type Count, type ReadEvent, type ReadQuery, readEvents, sampleOf } from "./api";
+import { cellText, labelOf, offeredFields } from "./fields";
 import { parseJson } from "./json";
 import { t } from "./texts";
 
@@ -25,12 +25,22 @@ const VALUE_LENGTH = 200;
 
 export function CountDialog({ topic, query, fields }: { topic: string; query: ReadQuery; fields: string[] }) {
   const [field, setField] = useState("");
+  const [offered, setOffered] = useState(fields);
+  useEffect(() => {
+    if (fields.length > 0) return;
+    // The list may not have loaded yet. If the topic cannot be read, the count shows why.
+    const running = new AbortController();
+    sampleOf(topic, running.signal)
+      .then(offeredFields)
+      .then(setOffered, () => {});
+    return () => running.abort();
+  }, [topic, fields]);
   const options: [string, string][] = [
     ["", t.noGroups],
     ["_key", t.key],
     ["_partition", common.partition],
   ];
-  for (const name of fields) options.push([name, visibleText(labelOf(name))]);
+  for (const name of offered) options.push([name, visibleText(labelOf(name))]);
   const url = allMatchesUrl(topic, { ...query, format: "count", group_by: field });
   return (
     <Dialog title={t.countMatches}>
@@ -38,6 +48,7 @@ export function CountDialog({ topic, query, fields }: { topic: string; query: Re
         <Select value={field} options={options} onChange={setField} />
       </Field>
       <Counting key={url} url={url} />
+      {query.committed !== "true" && <p class="muted">{t.countsUncommitted}</p>}
     </Dialog>
   );
 }
@@ -61,12 +72,17 @@ function Counting({ url }: { url: string }) {
   return result ? <Result {...result} /> : <Progress fraction={fraction} label={t.progress} />;
 }
 
-function Result({ count, groups, undecoded }: Count) {
+function Result({ count, groups, undecoded, missing_fields }: Count) {
   const [shown, setShown] = useState(ROWS);
   return (
     <>
       <p>{t.counted(count)}</p>
       {undecoded > 0 && <Notice tone="warn">{t.undecoded(undecoded)}</Notice>}
+      {missing_fields.map((name) => (
+        <Notice key={name} tone="warn">
+          {t.missingField(visibleText(name))}
+        </Notice>
+      ))}
       {groups.length > 0 && (
         <Table
           rows={groups.slice(0, shown)}

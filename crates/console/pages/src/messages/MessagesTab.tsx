@@ -24,7 +24,7 @@ import {
   useAddress,
   visibleText,
 } from "../kit";
-import { allMatchesUrl, CONDITIONS, type ReadQuery } from "./api";
+import { allMatchesUrl, CONDITIONS, isSearch, type ReadQuery } from "./api";
 import { CountDialog } from "./CountDialog";
 import { labelOf, offeredFields } from "./fields";
 import { MessageList } from "./MessageList";
@@ -110,9 +110,13 @@ export function MessagesTab({ topic, isCopy }: TopicTabProps) {
 }
 
 /** The browser saves the stream, and marks a transfer that breaks off as failed. */
-function download({ topic, query, start }: Reader, format: string, fields: string[]) {
+function download({ topic, query, start, messages }: Reader, format: string, fields: string[]) {
   // The server would refuse too, but a browser does not show the reason.
   if (start?.unavailable.length) return toast(t.unavailable(formatRanges(start.unavailable)), "bad");
+  const contents = messages.flatMap(({ key, value }) => [key, value]);
+  const needsSchemas = format === "dump" || fields.length > 0 || isSearch(query);
+  if (needsSchemas && contents.some((part) => part?.doubt || part?.schema?.problem)) toast(t.downloadMayFail, "bad");
+  if (format === "dump" && isSearch({ ...query, key: undefined })) toast(t.dumpLacksTombstones, "bad");
   const link = document.createElement("a");
   link.href = allMatchesUrl(topic, { ...query, format, columns: fields.join("\n") });
   link.download = "";

@@ -67,6 +67,7 @@ export interface Count {
   /** A value is JSON. */
   groups: { value: string; count: number }[];
   undecoded: number;
+  missing_fields: string[];
 }
 
 export type ReadEvent =

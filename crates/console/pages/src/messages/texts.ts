@@ -39,7 +39,13 @@ export const t = defineTexts(
     noValue: "null or missing",
     counted: (count: number) => `${counted(count, "message")} in total`,
     undecoded: (count: number) =>
-      `The count may be wrong: ${counted(count, "message")} could not be decoded with a schema.`,
+      `The count may be wrong: ${counted(count, "message")} could not be decoded with certainty. Choosing the key and value formats may help.`,
+    missingField: (name: string) =>
+      `The field ${name} was found in no message. Check its spelling, or put it in quotes if it is a text.`,
+    countsUncommitted: "Like the list, the count includes any open and aborted transactions.",
+    downloadMayFail:
+      "Some messages cannot be decoded with certainty. If the download fails, choose the key and value formats, or remove the filters and columns.",
+    dumpLacksTombstones: "These filters can leave out tombstones. A replay would then bring deleted keys back.",
     none: "This topic has no messages",
     noneHint: "Send one, and see it arrive.",
     sendFirst: "Send a message",
@@ -177,7 +183,11 @@ export const t = defineTexts(
     noGroups: "不分组",
     noValue: "null 或缺失",
     counted: (count) => `共 ${formatNumber(count)} 条消息`,
-    undecoded: (count) => `计数可能不准确：${formatNumber(count)} 条消息无法按 Schema 解码。`,
+    undecoded: (count) => `计数可能不准确：${formatNumber(count)} 条消息无法确定如何解码。可尝试指定键和值的格式。`,
+    missingField: (name) => `没有消息包含字段 ${name}。请检查拼写；如果它是文本，请加上引号。`,
+    countsUncommitted: "与列表一样，计数包含未完成和已中止的事务。",
+    downloadMayFail: "部分消息无法确定如何解码。如果下载失败，请指定键和值的格式，或清除筛选和列。",
+    dumpLacksTombstones: "这些筛选可能遗漏墓碑消息，重放时已删除的键会重新出现。",
     none: "此主题还没有消息",
     noneHint: "发送一条消息，即可看到它到达。",
     sendFirst: "发送消息",

@@ -41,6 +41,7 @@ export default async function ({ cluster, visit }) {
   await user.dialog.getByLabel("Group by").selectOption("item.name");
   await user.dialog.getByRole("row", { name: "cup 299" }).waitFor();
   await user.look("topic-count");
+  await user.see(/includes any open and aborted transactions/, user.dialog);
   await user.press("Close");
   await user.fill("Search key, value, headers", "teapot");
   await user.see(/Found 1 of 300 read.*The search is complete/);

@@ -1,5 +1,7 @@
 //! Downloads and counts of all matches.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
+
 use client::Codec;
 use serde_json::{Value, json};
 
@@ -32,6 +34,7 @@ fn all_matches_are_exported_and_counted() {
 
     let count = |query: &str| lines(&format!("format=count&{query}")).into_iter().nth_back(1).unwrap();
     assert_eq!(count("filter=is_round&offset=600")["count"], 120);
+    assert_eq!(count("filter=is_round==DE")["missing_fields"], json!(["DE"]));
     let groups = [("false", 2160), ("true", 240), ("null", 1)]
         .map(|(value, count)| json!({"value": value, "count": count}));
     assert_eq!(count("group_by=is_round")["groups"], json!(groups));
@@ -46,4 +49,19 @@ fn all_matches_are_exported_and_counted() {
     ] {
         refused(&get(query), 400, text);
     }
+}
+
+#[test]
+fn csv_keeps_numbers_and_json_and_names_problems() {
+    let site = Site::start();
+    site.create("t", 1);
+    site.produce(Codec::None, ["-5", "[\n 1\n]", "\0\0\0\0\x01x"].map(|value| record("t", 0, value)));
+    let csv = site.get("/topics/t/messages?format=csv&all=true").text;
+    for part in [",-5,", ",[1],", "no schema registry"] {
+        assert!(csv.contains(part), "{csv}");
+    }
+    assert_eq!(site.get("/topics/t/messages?format=dump").text.lines().count(), 3);
+    // The test client panics at a broken transfer.
+    let download = AssertUnwindSafe(|| site.get("/topics/t/messages?format=csv&all=true&columns=a"));
+    assert!(catch_unwind(download).is_err());
 }
