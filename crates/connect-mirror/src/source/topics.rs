@@ -25,6 +25,8 @@ const DEFAULT: i8 = 5;
 /// Values of `config_operation`.
 const SET: i8 = 0;
 const DELETE: i8 = 1;
+/// These say only how an old source stores and serves records. Barnabas and Kafka 4 refuse a topic that has them.
+const FORMAT_CONFIGS: [&str; 2] = ["message.format.version", "message.downconversion.enable"];
 /// A controller limits the records of one request, and the answers of many topics are large.
 const TOPICS_PER_REQUEST: usize = 50;
 
@@ -185,7 +187,8 @@ impl Topics {
 
     /// What a config of a topic means for its copy. `None` leaves the copy's config alone.
     fn operation(&self, entry: &Entry) -> Option<i8> {
-        let is_excluded = self.excluded_configs.matches(&entry.name, true);
+        let is_excluded =
+            self.excluded_configs.matches(&entry.name, true) || FORMAT_CONFIGS.contains(&entry.name.as_str());
         if is_excluded || entry.read_only || entry.is_sensitive || entry.config_source == STATIC_OF_BROKER {
             return None;
         }
