@@ -136,7 +136,7 @@ pub const LAYERS: &[(&str, &[&str])] = &[
     ("cluster-jobs", &["balancer", "client", "health", "metadata", "platform", "sasl"]),
     ("schemas", &["patterns"]),
     ("schema-client", &["tls", "sasl", "schemas", "http-client"]),
-    ("record-files", &["client", "records", "schema-client", "text"]),
+    ("record-files", &["client", "records", "barnabas-schema-client", "text"]),
     (
         "gateway",
         &["tls", "sasl", "barnabas-http", "client", "barnabas-schema-client", "http-client", "schemas"],
