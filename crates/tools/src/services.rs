@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 pub use announcements::Announcement;
 pub use search::{Found, Missing, Purpose, Search};
-pub use writing::{may_read_broker_configs, registry_for_writing};
+pub use writing::registry_for_writing;
 
 use crate::admin::Admin;
 use crate::options::{OptionDefinition, Parsed, text};

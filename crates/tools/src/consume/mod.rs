@@ -139,7 +139,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             eprintln!("WARN {NO_MATCH}");
         }
         let registry = services::registry_of_cluster(parsed, &admin).await?;
-        printer.view.set_registry(registry, services::may_read_broker_configs(&admin).await);
+        printer.view.set_registry(registry);
         let mut reader = Reader::new(admin, properties, topics, since, offset);
         let starts = reader.offsets(&partitions, since.unwrap_or(EARLIEST)).await?;
         let ends = reader.offsets(&partitions, until.unwrap_or(LATEST)).await?;

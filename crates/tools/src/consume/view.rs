@@ -37,8 +37,6 @@ pub struct View {
     registry_advice: String,
     /// Whether records that are not decoded make the result wrong.
     needs_fields: bool,
-    /// Whether the user could repair the access to the cluster's registry.
-    is_operator: bool,
     /// Whether this is a dump that can select a record without the tombstone of its key.
     may_revive_keys: bool,
     decoders: BTreeMap<Arc<str>, Rc<Decoder>>,
@@ -71,7 +69,6 @@ impl View {
         Ok(View {
             topics,
             needs_fields: !filter.selects_all() || parsed.has("group-by") || is_dump,
-            is_operator: false,
             may_revive_keys: is_dump && beyond_key.iter().any(|name| parsed.has(name)),
             filter,
             formats: Formats {
@@ -92,8 +89,7 @@ impl View {
         })
     }
 
-    pub fn set_registry(&mut self, registry: PendingRegistry, is_operator: bool) {
-        self.is_operator = is_operator;
+    pub fn set_registry(&mut self, registry: PendingRegistry) {
         self.pending_registry = Some(registry);
     }
 
@@ -104,7 +100,6 @@ impl View {
         self.decoders.clear();
         if let Err(error) = &registry {
             self.registry_advice = error.clone().into_message();
-            self.needs_fields |= self.is_operator;
         }
         self.schemas = Schemas::exhaustive(registry.unwrap_or_default(), !self.is_raw);
     }

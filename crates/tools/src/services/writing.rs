@@ -85,7 +85,7 @@ fn has_schema_id(record: &ConsumerRecord) -> Option<bool> {
     if has_prefix && value.len() == size_of::<i64>() { None } else { Some(has_prefix) }
 }
 
-pub async fn may_read_broker_configs(admin: &Admin) -> bool {
+async fn may_read_broker_configs(admin: &Admin) -> bool {
     matches!(may(admin, AclOperation::DescribeConfigs).await, Ok(Some(true)))
 }
 
