@@ -27,7 +27,7 @@ fn connection(keys: ConfigDef) -> ConfigDef {
         .key(Key::string("database.dbname").non_empty().high().doc("The database."))
         .key(
             choice("database.sslmode", "prefer", SSL_MODES)
-                .doc("Whether to use TLS. Only the last two check the server."),
+                .doc("Whether to use TLS. Only `verify-ca` and `verify-full` check the certificate."),
         )
         .key(file("database.sslrootcert").doc(
             "The file of the trusted certificate authorities. The default is `~/.postgresql/root.crt`, or else \
@@ -104,7 +104,7 @@ fn slot_waits(keys: ConfigDef) -> ConfigDef {
             .default(6)
             .at_least(0)
             .low()
-            .doc("Times `slot.retry.delay.ms`: how long a task waits for a slot that is in use."),
+            .doc("A task waits for a slot that is in use for this many times `slot.retry.delay.ms`."),
     )
     .key(Key::int("slot.retry.delay.ms").default(10_000).at_least(0).low().doc("See `slot.max.retries`."))
     .key(
@@ -119,7 +119,7 @@ fn slot_waits(keys: ConfigDef) -> ConfigDef {
 fn slot_position(keys: ConfigDef) -> ConfigDef {
     keys.key(
         choice("lsn.flush.mode", "connector", &["connector", "connector_and_driver", "manual"])
-            .doc("With `manual` the connector never advances the slot. The other two are the same here."),
+            .doc("With `manual` the connector never advances the slot. With any other value it does."),
     )
     .key(
         Key::boolean("flush.lsn.source")
@@ -128,8 +128,9 @@ fn slot_position(keys: ConfigDef) -> ConfigDef {
             .doc("False is the old form of `lsn.flush.mode=manual`."),
     )
     .key(choice("offset.mismatch.strategy", "no_validation", MISMATCH_STRATEGIES).doc(
-        "If the slot is ahead of the offset, or the offset is not in the server's history, the first two fail \
-         the task, and the last two continue from the slot.",
+        "If the slot is ahead of the offset, or the offset is not in the server's history, \
+         `no_validation` and `trust_offset` fail the task. `trust_slot` and `trust_greater_lsn` \
+         continue from the slot.",
     ))
     .key(
         Key::int("status.update.interval.ms")
@@ -199,8 +200,8 @@ fn publication(keys: ConfigDef) -> ConfigDef {
 fn snapshots(keys: ConfigDef) -> ConfigDef {
     keys.group("Snapshots")
         .key(choice("snapshot.locking.mode", "none", &["none", "shared"]).doc(
-            "`shared` keeps DDL away from all tables from the snapshot's start. With `none` that \
-             holds from each table's first row.",
+            "`shared` blocks DDL on all tables from the snapshot's start. `none` blocks it on a table \
+             only once the snapshot reads that table.",
         ))
         .key(
             Key::long("snapshot.lock.timeout.ms")
