@@ -14,6 +14,7 @@ use crate::support::launch;
 use crate::support::process::Process;
 use crate::support::s3::{ACCESS_KEY, BUCKET, S3Server, SECRET_KEY};
 use crate::support::shell::root;
+use crate::support::tail;
 use crate::support::test_program::{Target, TestProgram};
 
 const READY_TIMEOUT: Duration = Duration::from_secs(300);
@@ -146,11 +147,11 @@ fn start(mut command: Command, directory: &Path, mut first_request: Command) -> 
     let mut server = Process::spawn("the object store", &mut command)?;
     let ready = launch::poll(READY_TIMEOUT, Duration::from_millis(500), || {
         if let Some(status) = server.has_ended()? {
-            bail!("the server ended by itself with {status}; see {}", log.display());
+            bail!("the server ended by itself with {status}; {}", tail::see(&log));
         }
         Ok(quietly(&mut first_request).ok())
     })?;
-    ensure!(ready.is_some(), "the server does not respond; see {}", log.display());
+    ensure!(ready.is_some(), "the server does not respond; {}", tail::see(&log));
     Ok(server)
 }
 

@@ -9,6 +9,7 @@ use std::process::Command;
 use anyhow::{Context, Result, bail};
 
 use crate::support::shell::root;
+use crate::support::tail;
 
 /// The folder for installed clients, jars and virtual environments.
 pub fn cache() -> Result<PathBuf> {
@@ -73,8 +74,7 @@ pub fn quietly(command: &mut Command) -> Result<String> {
     if !output.status.success() {
         let text =
             String::from_utf8_lossy(&output.stderr).into_owned() + &String::from_utf8_lossy(&output.stdout);
-        let tail: Vec<&str> = text.lines().rev().take(30).collect();
-        bail!("{command:?}: {}\n{}", output.status, tail.into_iter().rev().collect::<Vec<_>>().join("\n"));
+        bail!("{command:?}: {}\n{}", output.status, tail::of_text(&text));
     }
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

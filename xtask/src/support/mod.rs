@@ -14,6 +14,7 @@ pub mod release;
 pub mod s3;
 pub mod shell;
 pub mod subject;
+pub mod tail;
 pub mod test_program;
 pub mod topic;
 pub mod tree;

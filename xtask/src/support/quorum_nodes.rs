@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail};
 use testkit::free_port;
 
 use crate::support::subject::{KafkaRelease, Kind, Settings, Subject, binary};
-use crate::support::{install, launch};
+use crate::support::{install, launch, tail};
 
 pub const CLUSTER_ID: &str = "QmFybmFiYXMgcXVvcnVtIQ";
 const TIMEOUT: Duration = Duration::from_secs(180);
@@ -200,8 +200,8 @@ impl Nodes {
             return Ok(found);
         }
         let why = last.map_or(String::new(), |error| format!(": {error:#}"));
-        let logs: Vec<String> = self.0.iter().map(|node| node.settings.log().display().to_string()).collect();
-        bail!("waited {} s for {what}; see {}{why}", TIMEOUT.as_secs(), logs.join(", "))
+        let logs: Vec<String> = self.0.iter().map(|node| tail::see(&node.settings.log())).collect();
+        bail!("waited {} s for {what}{why}\n{}", TIMEOUT.as_secs(), logs.join("\n"))
     }
 
     /// The state of the quorum, from Barnabas' own tool.

@@ -13,6 +13,7 @@ use testkit::free_port;
 use super::install::{self, quietly};
 use super::launch;
 use super::process::Process;
+use super::tail;
 
 pub const BUCKET: &str = "barnabas";
 pub const REGION: &str = "us-east-1";
@@ -83,12 +84,12 @@ impl S3Server {
         let log = self.place.log();
         let ready = launch::poll(READY_TIMEOUT, Duration::from_millis(200), || {
             if let Some(status) = self.process.has_ended()? {
-                bail!("MinIO ended by itself with {status}; see {}", log.display());
+                bail!("MinIO ended by itself with {status}; {}", tail::see(&log));
             }
             Ok(self.request("GET", "/").ok())
         })?;
         if ready.is_none() {
-            bail!("MinIO does not respond after {} s; see {}", READY_TIMEOUT.as_secs(), log.display());
+            bail!("MinIO does not respond after {} s; {}", READY_TIMEOUT.as_secs(), tail::see(&log));
         }
         Ok(())
     }

@@ -14,7 +14,7 @@ use testkit::free_port;
 
 use crate::support::process::Process;
 use crate::support::shell::{cargo, root};
-use crate::support::{install, launch};
+use crate::support::{install, launch, tail};
 
 const READY_SECONDS: u64 = 120;
 /// How long to wait for the broker to shut down, in seconds. With ten thousand partitions on a slow disk, a shutdown
@@ -287,9 +287,7 @@ impl Subject {
     }
 
     pub fn log_tail(&self) -> String {
-        let text = fs::read_to_string(self.settings.log()).unwrap_or_default();
-        let lines: Vec<&str> = text.lines().collect();
-        lines.get(lines.len().saturating_sub(30)..).unwrap_or_default().join("\n")
+        tail::see(&self.settings.log())
     }
 
     /// Shuts the broker down cleanly.

@@ -179,7 +179,7 @@ impl Bench {
 /// Runs `action`. Returns its result, and the CPU seconds that the broker used meanwhile.
 pub fn measured<T>(subject: &Subject, action: impl FnOnce() -> Result<T>) -> Result<(T, f64)> {
     let before = subject.cpu_seconds()?;
-    let result = action().with_context(|| format!("end of the broker's log:\n{}", subject.log_tail()))?;
+    let result = action().with_context(|| subject.log_tail())?;
     Ok((result, subject.cpu_seconds()? - before))
 }
 

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, anyhow, bail};
 
 use super::disk::SmallDisk;
 use super::faults::Kind;
@@ -15,6 +15,7 @@ use super::tiering;
 use super::workload::{ClientSetup, Programs};
 use crate::support::install::quietly;
 use crate::support::s3::S3Server;
+use crate::support::tail;
 
 /// How long the cluster takes to notice that a node has gone down or come back.
 const NOTICED: Duration = Duration::from_millis(700);
@@ -87,7 +88,7 @@ impl Cluster {
     pub fn check(&mut self) -> Result<()> {
         for node in &mut self.nodes {
             if let Some(status) = node.has_ended()? {
-                bail!("node {} ended by itself with {status}; see {}", node.id, node.log().display());
+                bail!("node {} ended by itself with {status}; {}", node.id, tail::see(&node.log()));
             }
         }
         Ok(())
@@ -150,7 +151,7 @@ impl Cluster {
         for id in 1..=self.nodes.len() {
             let start = Instant::now();
             let log = self.node(id)?.log();
-            self.node(id)?.stop(STOP_LIMIT).with_context(|| format!("see {}", log.display()))?;
+            self.node(id)?.stop(STOP_LIMIT).map_err(|error| anyhow!("{error:#}; {}", tail::see(&log)))?;
             let stopped = start.elapsed();
             self.start(id)?;
             let healed = self.heal().with_context(|| format!("after the restart of node {id}"))?;
@@ -172,7 +173,7 @@ impl Cluster {
         }
         for node in &mut self.nodes {
             let log = node.log();
-            node.ends(STOP_LIMIT).with_context(|| format!("see {}", log.display()))?;
+            node.ends(STOP_LIMIT).map_err(|error| anyhow!("{error:#}; {}", tail::see(&log)))?;
         }
         Ok(())
     }

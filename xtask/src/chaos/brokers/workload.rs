@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, anyhow, bail};
 
 use super::network::Network;
 use crate::support::install;
 use crate::support::process::Process;
 use crate::support::shell::{build_as_tests, cargo, root};
+use crate::support::tail;
 
 /// The name and partition count of each topic.
 pub const TOPICS: &[(&str, usize)] = &[("letters", 6), ("orders", 3), ("single", 1)];
@@ -114,6 +115,12 @@ pub struct Client {
     pub topic: &'static str,
     pub output: PathBuf,
     process: Process,
+}
+
+impl Client {
+    fn see_errors(&self) -> String {
+        tail::see(&self.output.with_extension("err"))
+    }
 }
 
 /// All client programs of a run.
@@ -235,11 +242,7 @@ impl Workload {
         let all = [&mut self.writers, &mut self.readers, &mut self.groups, &mut self.transactional];
         for client in all.into_iter().flatten() {
             if let Some(status) = client.process.has_ended()? {
-                bail!(
-                    "{} ended by itself with {status}; see {}",
-                    client.name,
-                    client.output.with_extension("err").display()
-                );
+                bail!("{} ended by itself with {status}; {}", client.name, client.see_errors());
             }
         }
         Ok(())
@@ -250,13 +253,10 @@ impl Workload {
 pub fn end(clients: &mut [Client], limit: Duration) -> Result<()> {
     clients.iter_mut().for_each(|client| drop(client.process.take_stdin()));
     for client in clients {
-        let status = client.process.wait(limit)?;
+        let status =
+            client.process.wait(limit).map_err(|error| anyhow!("{error:#}; {}", client.see_errors()))?;
         if !status.success() {
-            bail!(
-                "{} ended with {status}, see {}",
-                client.name,
-                client.output.with_extension("err").display()
-            );
+            bail!("{} ended with {status}; {}", client.name, client.see_errors());
         }
     }
     Ok(())

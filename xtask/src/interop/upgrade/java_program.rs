@@ -1,7 +1,7 @@
 //! A program of `compat/migration`, which runs with the clients of the Kafka under test. It answers each command with one
 //! line, and exits if one of its checks fails.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::mpsc::Receiver;
@@ -12,10 +12,10 @@ use anyhow::{Result, bail};
 use crate::support::process::Process;
 use crate::support::shell::root;
 use crate::support::subject::Settings;
+use crate::support::tail;
 
 /// Longer than the programs' own timeouts, whose messages say more.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(400);
-const LOG_LINES_SHOWN: usize = 25;
 
 pub struct JavaProgram {
     process: Process,
@@ -40,9 +40,6 @@ impl JavaProgram {
         {
             return Ok(answer);
         }
-        let text = fs::read_to_string(&self.log)?;
-        let lines: Vec<&str> = text.lines().collect();
-        let tail = lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].join("\n");
-        bail!("{} has failed; see {}\n{tail}", self.process.name, self.log.display())
+        bail!("{} has failed; {}", self.process.name, tail::see(&self.log))
     }
 }
