@@ -16,8 +16,8 @@ use crate::support::shell::{cargo, root};
 use crate::support::{install, release};
 
 const TIME_LIMIT: Duration = Duration::from_secs(3600);
-/// Release 0.3.0, from which the image and the chart are upgraded.
-const OLD_RELEASE: &str = "5e389cb";
+/// The release from which the image and the chart are upgraded.
+const OLD_RELEASE: &str = release::V0_3;
 
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Test {

@@ -1,4 +1,4 @@
-//! Builds one Streams application against the last release and against the working tree, and lets the two take turns on
+//! Builds one Streams application against release 0.2.0 and against the working tree, and lets the two take turns on
 //! the same state. Its keys are JSON objects, whose bytes depend on the feature `preserve_order` of `serde_json`.
 
 use std::fs;
@@ -9,11 +9,12 @@ use anyhow::{Result, ensure};
 
 use super::c_libraries;
 use crate::support::install::quietly;
+use crate::support::release;
 use crate::support::shell::{cargo, root};
 use crate::support::subject::{self, Kind, Settings};
 use crate::support::topic::Topic;
 
-const RELEASE: &str = "f0c99d5";
+const RELEASE: &str = release::V0_2;
 
 /// The program, its state directory, and whether it must restore its store from the changelog.
 const ROUNDS: [(&str, &str, bool); 4] =

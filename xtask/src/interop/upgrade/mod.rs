@@ -27,9 +27,6 @@ use crate::support::release;
 use crate::support::shell::root;
 use crate::support::subject::{self, KafkaRelease, Kind, binary};
 
-/// The commits of the releases.
-const FIRST_RELEASE: &str = "6e75d88";
-const LAST_RELEASE: &str = "f0c99d5";
 const PROPERTIES: &[(&str, &str)] = &[
     ("default.replication.factor", "3"),
     ("min.insync.replicas", "2"),
@@ -61,7 +58,7 @@ const TRANSACTIONAL_RECORDS: usize = 300;
 #[derive(Args)]
 pub struct Upgrade {
     /// The commit of the release to begin and end with
-    #[arg(long, default_value = LAST_RELEASE, value_parser = [FIRST_RELEASE, LAST_RELEASE])]
+    #[arg(long, default_value = release::LAST, value_parser = release::ALL)]
     from: String,
     /// The binary of that release [default: built from its commit]
     #[arg(long)]
@@ -116,7 +113,7 @@ impl Upgrade {
             call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
         }
         // The old program commits transactions with the same transactional id, before and after the new one runs.
-        let has_transactions = self.from != FIRST_RELEASE;
+        let has_transactions = self.from != release::V0_1;
         let commit_with_old = || if has_transactions { commit_transactions(&servers) } else { Ok(0) };
         let committed_before = commit_with_old()?;
         let mut clients =
@@ -138,7 +135,7 @@ impl Upgrade {
         );
         match old {
             // The first release has no Connect.
-            Program::Barnabas(old) if self.from != FIRST_RELEASE => connector_programs::test_upgrade(&old),
+            Program::Barnabas(old) if self.from != release::V0_1 => connector_programs::test_upgrade(&old),
             _ => Ok(()),
         }
     }
