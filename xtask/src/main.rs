@@ -6,7 +6,6 @@ mod bench;
 mod chaos;
 mod ci;
 mod codegen;
-mod full;
 mod fuzz;
 mod growth;
 mod interop;
@@ -53,7 +52,7 @@ enum Command {
     /// Run the stages of CI, or some of them
     Ci(ci::Ci),
     /// Run the checks that take too long for CI; skips those that have passed for the same files
-    Full(full::Full),
+    Full(ci::Full),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
     Sim(sim::Sim),
     /// Test Barnabas with other programs: Apache Kafka, its clients and tests, a browser, databases
@@ -173,7 +172,7 @@ mod tests {
 
     #[test]
     fn all_steps_of_full_parse() {
-        for step in full::STEPS {
+        for step in ci::full::STEPS {
             check_parses(&step.replace("SEED", "123456"));
         }
     }

@@ -1,7 +1,9 @@
 //! The three checks of a change: `cargo xtask check` before a commit, `cargo xtask test`, and `cargo xtask ci`.
+//! `cargo xtask full` checks a release.
 
 mod changed;
 mod check;
+pub mod full;
 mod report;
 mod runner;
 mod schedule;
@@ -9,6 +11,7 @@ mod stages;
 mod test;
 
 pub use check::Check;
+pub use full::Full;
 pub use schedule::Ci;
 pub use stages::build_binary;
 pub use test::Test;
