@@ -51,7 +51,7 @@ enum Command {
     Test(ci::Test),
     /// Run the stages of CI, or some of them
     Ci(ci::Ci),
-    /// Run the checks that take too long for CI; skips those that have passed for the same files
+    /// Run the checks that take too long for CI; keeps their results, and continues with what is missing
     Full(ci::Full),
     /// Run seeds of the simulator: whole nodes with their clients, network and disks, under faults
     Sim(sim::Sim),
@@ -172,8 +172,8 @@ mod tests {
 
     #[test]
     fn all_steps_of_full_parse() {
-        for step in ci::full::STEPS {
-            check_parses(&step.replace("SEED", "123456"));
+        for (_, arguments) in ci::full_steps::STEPS {
+            check_parses(&arguments.replace("SEED", "123456"));
         }
     }
 }

@@ -1,195 +1,186 @@
-//! `cargo xtask full`: runs the checks that take too long for CI, several hours in total. A check is skipped if it has
-//! already passed on an identical source tree, so an interrupted run resumes where it stopped.
+//! `cargo xtask full`: runs the checks that take too long for CI. Each step's result is kept with its commit, so a run
+//! continues with the steps that have none. A new commit discards no result: the developer names what a fix can affect.
 
 use std::fs;
-use std::path::Path;
+use std::path::PathBuf;
 use std::process::Command;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
+use serde::{Deserialize, Serialize};
 
-use crate::support::shell::{cargo, root};
-
-/// `SEED` stands for six digits from the commit hash. Seeds with seven digits have a schema registry.
-pub const STEPS: &[&str] = &[
-    "ci --stage more-seeds",
-    "sim --planted",
-    "sim --nodes 3 --planted",
-    "sim model --planted",
-    "sim --nodes 3 --first SEED --seeds 15000 --keep-going",
-    "sim --nodes 5 --first SEED --seeds 2000 --keep-going",
-    "sim --nodes 7 --first SEED --seeds 300 --keep-going",
-    "sim --first SEED --seeds 10000 --keep-going",
-    "sim --streams --planted",
-    "sim --streams --nodes 3 --first SEED --seeds 1000 --keep-going",
-    "sim --mirror --planted",
-    "sim --mirror --first SEED --seeds 3000 --keep-going",
-    "sim --nodes 3 --first 1SEED --seeds 1000 --keep-going",
-    "fuzz",
-    "interop quorum",
-    "interop group",
-    "interop mirror",
-    "interop acl",
-    "interop tls",
-    "interop object-stores",
-    "interop testing",
-    "interop recipes",
-    "interop dsl",
-    "interop connect",
-    "interop console",
-    "bench balancing",
-    "bench mirror",
-    "bench console",
-    "bench services",
-    "bench soak",
-    "interop schema-registry",
-    "interop schema-registry --broker kafka",
-    "interop connect-cluster",
-    "interop quotas",
-    "bench client",
-    "bench queues",
-    "bench tiering",
-    "chaos queues",
-    "chaos torture",
-    "chaos services",
-    "chaos sick",
-    "chaos empty-disk",
-    "chaos restore",
-    "chaos restore --transactions",
-    "chaos operator -- --first SEED --seeds 20",
-    "chaos operator -- --first 1SEED --seeds 5 --nodes 3",
-    "interop upgrade",
-    "interop upgrade --from 6e75d88",
-    "package --test tarball service image chart static cargo",
-    "package --test docker testcontainers kubernetes",
-    "package --test dockerfile arm64",
-    "interop upgrade --from-kafka",
-    "interop upgrade --from-kafka 3.9",
-    "interop upgrade --from-kafka 3.9 --static-quorum",
-    "interop upgrade --from-kafka 4.4",
-    "interop tiering",
-    "interop cluster-mirror",
-    "interop monitoring",
-    "interop pages --kafka",
-    "interop kerberos",
-    "interop oidc",
-    "interop clients --all",
-    "interop clients --secure --all",
-    "interop old-clients",
-    "interop installed",
-    "interop kafka-suite",
-    "interop library",
-    "interop library --macos",
-    "interop library --streams-state",
-    "chaos exactly-once streams streams-group connect mirror flink",
-    "chaos exactly-once copy",
-    "bench connect",
-    "chaos connect",
-    "interop connectors test",
-    "chaos connectors",
-    "bench connectors postgres_latency",
-    "bench connectors database_sink",
-    "chaos exactly-once rust-streams mixed-streams --minutes 10",
-    "chaos exactly-once rust-streams mixed-streams --minutes 10 --protocol classic",
-    "chaos exactly-once smoke-test",
-    "chaos exactly-once smoke-test --protocol classic",
-    "chaos exactly-once rust-streams --minutes 1 --subject kafka",
-    "chaos",
-    "chaos --tiered",
-    "chaos sick --overload 60",
-];
+use super::full_steps::STEPS;
+use super::report::{self, Outcome, Row};
+use super::runner::{Priority, Runner};
+use crate::support::install::quietly;
+use crate::support::shell::root;
 
 #[derive(Args)]
+#[command(after_help = "Examples:
+  cargo xtask full --again                      discard all results, and run all steps
+  cargo xtask full                              continue with the steps that have no result
+  cargo xtask full upgrade kafka-suite          the same, for one group and one step
+  cargo xtask full --again chaos upgrade-0.3    repeat these after a fix
+  cargo xtask full --list                       show each step, its result and its commit
+
+The results are kept in target/full-results.")]
 pub struct Full {
-    /// Run all steps, even those that have passed
+    /// Only these steps. The first words of names, such as `chaos`, stand for a group [default: all]
+    #[arg(value_name = "STEP")]
+    steps: Vec<String>,
+    /// Discard the results of the steps first
     #[arg(long)]
     again: bool,
-    /// List the steps, and which of them have passed
-    #[arg(long)]
+    /// Show the results, and run nothing
+    #[arg(long, conflicts_with = "again")]
     list: bool,
 }
 
+type Step = (&'static str, &'static str);
+
 impl Full {
     pub fn run(self) -> Result<()> {
-        let (path, tree) = (root().join("target/full"), tree()?);
-        let mut passed = if self.again { Vec::new() } else { passed(&path, &tree) };
-        let seed = first_seed()?.to_string();
-        let steps = Vec::from_iter(STEPS.iter().map(|step| step.replace("SEED", &seed)));
+        let steps = select(&self.steps)?;
+        let results = Results { directory: root().join("target/full-results") };
+        if self.again {
+            results.discard(&steps)?;
+        }
+        if !self.list {
+            results.complete(&steps, run_step)?;
+        }
+        let rows = steps.iter().map(|&step| results.row(step)).collect::<Result<Vec<_>>>()?;
+        let table = report::table(&rows, rows.iter().map(|row| row.time).sum());
         if self.list {
-            for step in &steps {
-                println!("{} cargo xtask {step}", if has(&passed, step) { "passed" } else { "to do " });
-            }
+            println!("{table}");
             return Ok(());
         }
-        let mut failed = Vec::new();
-        for step in &steps {
-            if has(&passed, step) {
-                println!("==> {step}: passed before for these files");
-                continue;
-            }
-            let arguments: Vec<&str> = std::iter::once("xtask").chain(step.split(' ')).collect();
-            match cargo(&arguments) {
-                Ok(()) if self::tree()? != tree => {
-                    bail!(
-                        "files changed while `{step}` ran, so its result counts for neither version: run `full` again"
-                    );
-                }
-                Ok(()) => {
-                    passed.push(step.to_owned());
-                    fs::write(&path, format!("{tree}\n{}\n", passed.join("\n")))?;
-                }
-                Err(error) => failed.push(error.to_string()),
-            }
-        }
-        if !failed.is_empty() {
-            bail!("{} of {} steps failed:\n{}", failed.len(), STEPS.len(), failed.join("\n"));
-        }
-        println!("full: all {} steps passed", STEPS.len());
+        println!("{}\n{table}", report::failures(&rows));
+        let failed = rows.iter().filter(|row| !matches!(row.outcome, Outcome::Passed));
+        let failed: Vec<&str> = failed.map(|row| row.stage).collect();
+        ensure!(
+            failed.is_empty(),
+            "not all steps have passed; repeat them with: cargo xtask full --again {}",
+            failed.join(" ")
+        );
+        let commit = current_commit()?;
+        let current = rows.iter().filter(|row| row.commit == commit).count();
+        println!("full: {} of {} steps have passed, {current} of them on {commit}", rows.len(), STEPS.len());
         Ok(())
     }
 }
 
-/// Each commit runs other seeds, and the same ones again.
-fn first_seed() -> Result<u64> {
-    let output = Command::new("git")
-        .args(["rev-parse", "HEAD"])
-        .current_dir(root())
-        .output()
-        .context("git could not be started")?;
-    let hash = String::from_utf8_lossy(&output.stdout);
-    let number = u64::from_str_radix(hash.get(..8).unwrap_or_default(), 16).context("git names no commit")?;
-    Ok(100_000 + number % 880_000)
-}
-
-fn has(passed: &[String], step: &str) -> bool {
-    passed.iter().any(|one| one == step)
-}
-
-/// Reads the list of steps that have already passed from the file at `path`. The list is ignored if it was recorded for
-/// a different source tree.
-fn passed(path: &Path, tree: &str) -> Vec<String> {
-    let text = fs::read_to_string(path).unwrap_or_default();
-    let mut lines = text.lines();
-    let is_same = lines.next() == Some(tree);
-    if is_same { lines.map(str::to_owned).collect() } else { Vec::new() }
-}
-
-/// A hash of all files that git does not ignore, committed or not.
-fn tree() -> Result<String> {
-    // Use a separate git index, so that the developer's staging area is not changed.
-    let index = root().join("target/full-index");
-    fs::create_dir_all(root().join("target"))?;
-    let git = |arguments: &[&str]| -> Result<String> {
-        let mut command = Command::new("git");
-        command.args(arguments).current_dir(root()).env("GIT_INDEX_FILE", &index);
-        let output = command.output().context("git could not be started")?;
-        if !output.status.success() {
-            bail!("git {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr).trim());
+/// The steps with these names or in these groups, in the order of `names`.
+fn select(names: &[String]) -> Result<Vec<Step>> {
+    if names.is_empty() {
+        return Ok(STEPS.to_vec());
+    }
+    let mut steps = Vec::new();
+    for name in names {
+        let mut found: Vec<Step> = STEPS.iter().copied().filter(|(step, _)| step == name).collect();
+        if found.is_empty() {
+            found.extend(STEPS.iter().filter(|(step, _)| step.starts_with(&format!("{name}-"))));
         }
-        Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
-    };
-    git(&["add", "--all"])?;
-    git(&["write-tree"])
+        ensure!(
+            !found.is_empty(),
+            "there is no step or group {name}; `cargo xtask full --list` has the names"
+        );
+        found.retain(|step| !steps.contains(step));
+        steps.extend(found);
+    }
+    Ok(steps)
+}
+
+#[derive(Default, Serialize, Deserialize)]
+struct StepResult {
+    commit: String,
+    seconds: u64,
+    error: Option<String>,
+    /// What a failed step has printed.
+    output: Option<String>,
+}
+
+/// One file for each step, so that runs of different steps do not overwrite each other's results.
+struct Results {
+    directory: PathBuf,
+}
+
+impl Results {
+    fn path(&self, (name, _): Step) -> PathBuf {
+        self.directory.join(format!("{name}.json"))
+    }
+
+    fn discard(&self, steps: &[Step]) -> Result<()> {
+        for path in steps.iter().map(|&step| self.path(step)).filter(|path| path.exists()) {
+            fs::remove_file(path)?;
+        }
+        Ok(())
+    }
+
+    /// Runs the steps that have no result.
+    fn complete(&self, steps: &[Step], mut run: impl FnMut(Step) -> Result<StepResult>) -> Result<()> {
+        fs::create_dir_all(&self.directory)?;
+        for &step in steps {
+            let path = self.path(step);
+            if !path.exists() {
+                // A step may have filled the disk, and half a file must not count as a result.
+                let partial = path.with_extension("partial");
+                fs::write(&partial, serde_json::to_vec(&run(step)?)?)?;
+                fs::rename(partial, path)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn row(&self, step: Step) -> Result<Row> {
+        let (stage, arguments) = step;
+        let path = self.path(step);
+        if !path.exists() {
+            let outcome = Outcome::ToDo(arguments);
+            return Ok(Row { stage, outcome, time: Duration::ZERO, commit: String::new(), output: None });
+        }
+        let StepResult { commit, seconds, error, output } = serde_json::from_slice(&fs::read(&path)?)
+            .with_context(|| {
+                format!("{} is damaged; run: cargo xtask full --again {stage}", path.display())
+            })?;
+        let outcome = error.map_or(Outcome::Passed, Outcome::Failed);
+        Ok(Row { stage, outcome, time: Duration::from_secs(seconds), commit, output })
+    }
+}
+
+fn run_step((name, arguments): Step) -> Result<StepResult> {
+    let mut commit = current_commit()?;
+    let arguments = arguments.replace("SEED", &first_seed(&commit)?.to_string());
+    let runner = Runner::named(&format!("full-{name}"), Priority::Normal)?;
+    let start = Instant::now();
+    // Through Cargo, because a commit since the start of this program may have changed xtask itself.
+    let error = runner.run(&format!("cargo xtask {arguments}")).err().map(|error| format!("{error:#}"));
+    let commit_after = current_commit()?;
+    if commit_after != commit {
+        commit = format!("{commit}..{commit_after}");
+    }
+    let output = if error.is_some() { runner.output() } else { None };
+    Ok(StepResult { commit, seconds: start.elapsed().as_secs(), error, output })
+}
+
+/// The short hash, with a suffix for each reason why a step may test other code than that commit's.
+fn current_commit() -> Result<String> {
+    let git = |arguments: &[&str]| quietly(Command::new("git").args(arguments).current_dir(root()));
+    let mut commit = git(&["rev-parse", "--short=8", "HEAD"])?.trim().to_owned();
+    if !git(&["--no-optional-locks", "status", "--porcelain"])?.is_empty() {
+        commit += "+changes";
+    }
+    if std::env::var_os("BARNABAS_BINARY").is_some() {
+        commit += "+binary";
+    }
+    Ok(commit)
+}
+
+/// Each commit runs other seeds, and the same ones again.
+fn first_seed(commit: &str) -> Result<u64> {
+    let number =
+        u64::from_str_radix(commit.get(..8).unwrap_or_default(), 16).context("git names no commit")?;
+    Ok(100_000 + number % 880_000)
 }
 
 #[cfg(test)]
@@ -197,12 +188,37 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_that_passed_for_another_tree_run_again() {
-        let path = std::env::temp_dir().join(format!("barnabas-full-{}", std::process::id()));
-        fs::write(&path, "a 1\nfuzz\nsim --planted\n").unwrap();
-        assert_eq!(passed(&path, "a 1"), ["fuzz", "sim --planted"]);
-        assert!(passed(&path, "a 2").is_empty());
-        fs::remove_file(&path).unwrap();
-        assert!(passed(&path, "a 1").is_empty());
+    fn a_name_selects_its_step_or_else_its_group() {
+        let names = |line: &str| {
+            let steps = select(&Vec::from_iter(line.split(' ').map(str::to_owned))).ok()?;
+            Some(Vec::from_iter(steps.iter().map(|(name, _)| *name)).join(" "))
+        };
+        assert_eq!(names("interop-connect").unwrap(), "interop-connect");
+        assert_eq!(
+            names("package-builds package").unwrap(),
+            "package-builds package-install package-containers"
+        );
+        assert_eq!(names("fuzz pack"), None);
+    }
+
+    #[test]
+    fn a_run_continues_after_an_interruption_and_repeats_only_discarded_steps() {
+        let folder = tempfile::tempdir().unwrap();
+        let results = Results { directory: folder.path().to_owned() };
+        let steps = [("a", ""), ("b", ""), ("c", "")];
+        let check = |commit: &str, expected: &str| {
+            _ = results.complete(&steps, |(name, _)| {
+                ensure!((name, commit) != ("c", "first"), "interrupted");
+                let error = ((name, commit) == ("b", "first")).then(|| "why".to_owned());
+                Ok(StepResult { commit: commit.to_owned(), error, ..StepResult::default() })
+            });
+            let table = report::table(&steps.map(|step| results.row(step).unwrap()), Duration::ZERO);
+            let words = Vec::from_iter(table.split_whitespace().filter(|word| *word != "0:00"));
+            assert_eq!(words.join(" "), format!("stage result time commit {expected} total"));
+        };
+        check("first", "a passed first b FAILED first why c to do");
+        check("second", "a passed first b FAILED first why c passed second");
+        results.discard(&steps[1..2]).unwrap();
+        check("third", "a passed first b passed third c passed second");
     }
 }

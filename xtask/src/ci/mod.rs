@@ -3,7 +3,8 @@
 
 mod changed;
 mod check;
-pub mod full;
+mod full;
+pub mod full_steps;
 mod report;
 mod runner;
 mod schedule;

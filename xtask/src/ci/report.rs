@@ -1,4 +1,4 @@
-//! The end of a CI run: the output of the failed stages, and a table of all.
+//! The end of a run of `ci` or `full`: the output of the failed stages, and a table of all.
 
 use std::time::Duration;
 
@@ -7,12 +7,16 @@ pub enum Outcome {
     Passed,
     Failed(String),
     Skipped(&'static str),
+    /// A step of `full` that has not run yet, with its arguments.
+    ToDo(&'static str),
 }
 
 pub struct Row {
     pub stage: &'static str,
     pub outcome: Outcome,
     pub time: Duration,
+    /// Empty unless results are kept between runs.
+    pub commit: String,
     pub output: Option<String>,
 }
 
@@ -61,21 +65,26 @@ fn push_lines(text: &mut String, lines: &[&str]) {
 
 /// `total` is less than the sum of the rows if stages ran at the same time.
 pub fn table(rows: &[Row], total: Duration) -> String {
-    let mut lines = vec![line("stage", "result", "time", "")];
+    let stage_width = rows.iter().map(|row| row.stage.len() + 2).fold(12, usize::max);
+    let commits = rows.iter().filter(|row| !row.commit.is_empty());
+    let commit_width = commits.map(|row| row.commit.len() + 2).max().unwrap_or(0);
+    let line = |stage: &str, result: &str, time: &str, commit: &str, reason: &str| {
+        format!("{stage:<stage_width$}{result:<8}{time:>7}  {commit:<commit_width$}{reason}")
+            .trim_end()
+            .to_owned()
+    };
+    let mut lines = vec![line("stage", "result", "time", if commit_width > 0 { "commit" } else { "" }, "")];
     for row in rows {
         let (result, reason) = match &row.outcome {
             Outcome::Passed => ("passed", ""),
             Outcome::Failed(reason) => ("FAILED", reason.lines().next().unwrap_or_default()),
             Outcome::Skipped(reason) => ("skipped", *reason),
+            Outcome::ToDo(arguments) => ("to do", *arguments),
         };
-        lines.push(line(row.stage, result, &minutes(row.time), reason));
+        lines.push(line(row.stage, result, &minutes(row.time), &row.commit, reason));
     }
-    lines.push(line("total", "", &minutes(total), ""));
+    lines.push(line("total", "", &minutes(total), "", ""));
     lines.join("\n")
-}
-
-fn line(stage: &str, result: &str, time: &str, reason: &str) -> String {
-    format!("{stage:<12}{result:<9}{time:>6}  {reason}").trim_end().to_owned()
 }
 
 fn minutes(time: Duration) -> String {
@@ -87,7 +96,7 @@ mod tests {
     use super::*;
 
     fn row(stage: &'static str, outcome: Outcome, seconds: u64) -> Row {
-        Row { stage, outcome, time: Duration::from_secs(seconds), output: None }
+        Row { stage, outcome, time: Duration::from_secs(seconds), commit: String::new(), output: None }
     }
 
     #[test]

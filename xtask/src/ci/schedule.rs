@@ -43,7 +43,7 @@ impl Ci {
         // A stage that was asked for by name has to run.
         let is_failure = |row: &&Row| match row.outcome {
             Outcome::Passed => false,
-            Outcome::Failed(_) => true,
+            Outcome::Failed(_) | Outcome::ToDo(_) => true,
             Outcome::Skipped(_) => !self.stages.is_empty(),
         };
         let failed: Vec<&str> = rows.iter().filter(is_failure).map(|row| row.stage).collect();
@@ -159,7 +159,13 @@ impl Job {
             Err(outcome) => outcome.clone(),
         };
         let output = self.runner.as_ref().ok().and_then(Runner::output);
-        Row { stage: self.stage.name, outcome, time: self.preparation + start.elapsed(), output }
+        Row {
+            stage: self.stage.name,
+            outcome,
+            time: self.preparation + start.elapsed(),
+            commit: String::new(),
+            output,
+        }
     }
 }
 
