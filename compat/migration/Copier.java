@@ -30,6 +30,7 @@ public class Copier {
     static final int PARTITIONS = 3;
     static final int TIMEOUT_MS = 180_000;
     static final int RECORDS_PER_STEP = 60;
+    static final String POSITION_RACE = "Cannot set a new position without a valid current position";
 
     static final AtomicLong copied = new AtomicLong();
     static volatile boolean isWriting = true;
@@ -74,7 +75,7 @@ public class Copier {
         var consumer = consumer(Map.of("group.id", "copier", "group.protocol", protocol));
         consumer.subscribe(List.of("originals"));
         for (int transaction = 1; ; transaction++) {
-            var records = consumer.poll(Duration.ofSeconds(1));
+            var records = poll(consumer);
             if (records.isEmpty()) continue;
             producer.beginTransaction();
             if (send(producer, consumer, records) && transaction % 4 != 0) {
@@ -84,6 +85,19 @@ public class Copier {
                 producer.abortTransaction();
                 for (var partition : records.partitions()) consumer.seek(partition, records.records(partition).get(0).offset());
             }
+        }
+    }
+
+    static ConsumerRecords<Long, Long> poll(KafkaConsumer<Long, Long> consumer) {
+        try {
+            return consumer.poll(Duration.ofSeconds(1));
+        } catch (IllegalStateException error) {
+            // A race in the client, described in compat/README.md. Without the seeks, another poll could skip records.
+            if (!POSITION_RACE.equals(error.getMessage())) throw error;
+            error.printStackTrace();
+            consumer.committed(consumer.assignment())
+                    .forEach((partition, committed) -> consumer.seek(partition, committed == null ? 0 : committed.offset()));
+            return ConsumerRecords.empty();
         }
     }
 

@@ -31,6 +31,7 @@ final class Chaos {
     private static final int VISIT_MS = 15_000;
     private static final int ABSENCE_MS = 3000;
     private static final String PADDING = "x".repeat(160);
+    private static final String POSITION_RACE = "Cannot set a new position without a valid current position";
 
     private final String bootstrap;
     private final PrintStream output = new PrintStream(new BufferedOutputStream(System.out, 1 << 16), false);
@@ -45,6 +46,7 @@ final class Chaos {
 
     public static void main(String[] arguments) throws Exception {
         Chaos chaos = new Chaos(arguments[0]);
+        Thread.setDefaultUncaughtExceptionHandler((thread, error) -> chaos.fail(error));
         switch (arguments[1]) {
             case "writer" -> chaos.write(arguments[2], arguments[3], Integer.parseInt(arguments[4]), Integer.parseInt(arguments[5]));
             case "reader" -> chaos.read(arguments[2], Integer.parseInt(arguments[3]));
@@ -54,6 +56,13 @@ final class Chaos {
         }
         chaos.output.flush();
         System.exit(0);
+    }
+
+    /** Without this, the other threads would keep the program alive, and the run would fail late or not at all. */
+    private void fail(Throwable error) {
+        flush();
+        error.printStackTrace();
+        Runtime.getRuntime().halt(1);
     }
 
     private void awaitEndOfInput() {
@@ -227,10 +236,20 @@ final class Chaos {
         Thread classic = new Thread(() -> classicMember(group, topic, "classic"));
         classic.start();
         while (!stopping) {
-            member(group, topic, "consumer", now() + VISIT_MS, List.of("group.protocol", "consumer"));
+            visit(group, topic, "consumer");
             if (!stopping) Thread.sleep(ABSENCE_MS);
         }
         classic.join();
+    }
+
+    private void visit(String group, String topic, String name) {
+        try {
+            member(group, topic, name, now() + VISIT_MS, List.of("group.protocol", "consumer"));
+        } catch (IllegalStateException e) {
+            // A race in the client, described in compat/README.md. The visit ends, because another poll could skip records.
+            if (!POSITION_RACE.equals(e.getMessage())) throw e;
+            say("M", now(), name, brief(e));
+        }
     }
 
     private void classicMember(String group, String topic, String name) {
