@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -33,6 +34,8 @@ type result struct {
 	Longest float64 `json:"longest"`
 	// CPU is the processor time of the broker in seconds, in the loads that read it.
 	CPU float64 `json:"cpu,omitempty"`
+	// ClientCPU is the processor time of this program in seconds.
+	ClientCPU float64 `json:"client_cpu"`
 }
 
 var loads = map[string]func(settings) (result, error){
@@ -42,6 +45,7 @@ var loads = map[string]func(settings) (result, error){
 	"single":     single,
 	"compressed": compressed,
 	"mix":        mix,
+	"keyed":      keyed,
 	"echo":       echo,
 	"stream":     stream,
 	"fetch":      fetch,
@@ -105,6 +109,9 @@ func main() {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // fails only for a bad argument
+	answer.ClientCPU = time.Duration(usage.Utime.Nano() + usage.Stime.Nano()).Seconds()
 	line, _ := json.Marshal(answer)
 	fmt.Println(string(line))
 }

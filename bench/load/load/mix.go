@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -13,15 +14,25 @@ import (
 )
 
 // mix is the load of an ordinary cluster. Two idempotent producers send s.rate events per second together: one with
-// keys and lz4, one without keys and with zstd. Two groups read all events and commit. The times are from before an
-// event is produced until a group has it. The first tenth is left out of them.
+// keys and lz4, one without keys and with zstd. Two groups read all events and commit.
 func mix(s settings) (result, error) {
+	return deliverEvents(s, []string{"lz4", "zstd"}, []string{"billing", "search"})
+}
+
+// keyed has only the mix's producer with keys, and one group. Over many partitions, most batches have a single event.
+func keyed(s settings) (result, error) {
+	return deliverEvents(s, []string{"lz4"}, []string{"billing"})
+}
+
+// deliverEvents runs a producer for each codec and a consumer for each group. The times are from when an event is due
+// until a group has it, so a producer that falls behind the rate shows in them. The first fifth is left out.
+func deliverEvents(s settings, producers, groups []string) (result, error) {
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
 	limit := time.Duration(s.seconds*float64(time.Second)) + 2*time.Minute
 	defer time.AfterFunc(limit, func() { cancel(errors.New("not all events have arrived")) }).Stop()
 	var consumers []*kgo.Client
-	for _, group := range []string{"billing", "search"} {
+	for _, group := range groups {
 		consumer, err := joinGroup(ctx, s, group)
 		if err != nil {
 			return result{}, err
@@ -29,10 +40,12 @@ func mix(s settings) (result, error) {
 		defer consumer.Close()
 		consumers = append(consumers, consumer)
 	}
-	each := int(float64(s.rate)*s.seconds) / 2
+	s.rate /= len(producers)
+	each := int(float64(s.rate) * s.seconds)
+	total := each * len(producers)
 	start := time.Now()
 	var all sync.WaitGroup
-	for _, codec := range []string{"lz4", "zstd"} {
+	for _, codec := range producers {
 		all.Go(func() {
 			if err := produceEvents(ctx, s, codec, each, start); err != nil {
 				cancel(err)
@@ -43,14 +56,14 @@ func mix(s settings) (result, error) {
 	for at, consumer := range consumers {
 		all.Go(func() {
 			var err error
-			if latencies[at], err = consumeEvents(ctx, consumer, 2*each, start); err != nil {
+			if latencies[at], err = consumeEvents(ctx, consumer, total, start); err != nil {
 				cancel(err)
 			}
 		})
 	}
 	all.Wait()
-	r := result{Count: int64(2 * each), Seconds: since(start)}
-	r.percentiles(append(latencies[0], latencies[1]...))
+	r := result{Count: int64(total), Seconds: since(start)}
+	r.percentiles(slices.Concat(latencies...))
 	return r, context.Cause(ctx)
 }
 
@@ -86,10 +99,13 @@ func produceEvents(ctx context.Context, s settings, codec string, count int, sta
 		events[at] = event(random)
 	}
 	failed := kgo.AbortingFirstErrPromise(producer)
-	paced(s.rate/2, count, start, func() {
+	var sent int64
+	paced(s.rate, count, start, func() {
+		sent++
+		due := sent * int64(time.Second) / int64(s.rate)
 		// The time has a fixed width, so that it can follow the event without a separator.
 		value := events[random.Intn(len(events))]
-		record := &kgo.Record{Value: fmt.Appendf(value[:len(value):len(value)], "%016x", time.Since(start).Nanoseconds())}
+		record := &kgo.Record{Value: fmt.Appendf(value[:len(value):len(value)], "%016x", due)}
 		if codec == "lz4" {
 			record.Key = fmt.Appendf(nil, "user-%d", random.Intn(1_000_000))
 		}
@@ -118,5 +134,5 @@ func consumeEvents(ctx context.Context, consumer *kgo.Client, count int, start t
 	if len(latencies) > count {
 		return nil, fmt.Errorf("%d events instead of %d", len(latencies), count)
 	}
-	return latencies[count/10:], consumer.CommitUncommittedOffsets(ctx)
+	return latencies[count/5:], consumer.CommitUncommittedOffsets(ctx)
 }
