@@ -15,7 +15,9 @@ pub struct Bar<'a> {
 pub fn median(values: &[f64]) -> f64 {
     let mut sorted = values.to_vec();
     sorted.sort_by(f64::total_cmp);
-    sorted.get(sorted.len() / 2).copied().unwrap_or(f64::NAN)
+    let Some(upper) = sorted.get(sorted.len() / 2) else { return f64::NAN };
+    // Of two rounds, either middle value alone would be the best round for some figures.
+    upper.midpoint(sorted[(sorted.len() - 1) / 2])
 }
 
 pub fn svg(heading: &str, bars: &[Bar<'_>]) -> String {

@@ -8,6 +8,7 @@ use std::process::Command;
 use anyhow::{Context, Result};
 use clap::Args;
 
+use super::chart::median;
 use crate::support::install::quietly;
 use crate::support::quorum_nodes::call;
 use crate::support::shell::{cargo, root};
@@ -109,9 +110,8 @@ fn print(bytes: u32, rounds: &[Round]) {
             all.sort_by(f64::total_cmp);
             all
         };
-        let middle = rounds.len() / 2;
-        let ours = sorted(|rates| rates[0])[middle];
-        let theirs = sorted(|rates| rates[1])[middle];
+        let ours = median(&sorted(|rates| rates[0]));
+        let theirs = median(&sorted(|rates| rates[1]));
         let ratios = sorted(|rates| rates[0] / rates[1]);
         let lowest = ratios[0];
         let highest = ratios[rounds.len() - 1];

@@ -177,10 +177,10 @@ mod tests {
         let about = About { title: "Benchmarks", run: "a test", plot: "benchmarks.svg", headlines: ONE_NODE };
         let text = document(LOADS, &samples, &about);
         assert!(
-            text.contains("| 10.0 (1.00–10.0) | 20.0 (4.00–20.0) | 0.50 (0.25–0.50) | – | – |"),
+            text.contains("| 5.50 (1.00–10.0) | 12.0 (4.00–20.0) | 0.38 (0.25–0.50) | – | – |"),
             "{text}"
         );
-        assert_eq!(text.matches("0.50 (").count(), 1, "a headline stands once");
+        assert_eq!(text.matches("0.38 (").count(), 1, "a headline stands once");
         assert!(plot(LOADS, &samples, ONE_NODE).contains("End-to-end latency, p99"));
     }
 

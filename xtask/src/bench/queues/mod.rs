@@ -12,6 +12,7 @@ use anyhow::{Context, Result};
 use clap::Args;
 use serde_json::Value;
 
+use super::chart;
 use super::warm_up::warm_up_longer;
 use crate::support::install;
 use crate::support::shell::root;
@@ -151,9 +152,7 @@ impl QueueBench {
             rounds.push(rivals.iter().map(|rival| rival.run(client, options)).collect::<Result<Vec<_>>>()?);
         }
         let median = |at: usize, figure: fn(&Figures) -> f64| {
-            let mut values: Vec<f64> = rounds.iter().map(|round| figure(&round[at])).collect();
-            values.sort_by(f64::total_cmp);
-            values[values.len() / 2]
+            chart::median(&Vec::from_iter(rounds.iter().map(|round| figure(&round[at]))))
         };
         let medians = |at| Figures {
             per_second: median(at, |one| one.per_second),
