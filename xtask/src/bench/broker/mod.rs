@@ -241,9 +241,8 @@ impl BrokerBench {
         fs::create_dir_all(&folder)?;
         let page = if name.is_empty() { "one-node.md" } else { "three-nodes.md" };
         fs::write(folder.join(page), format!("{table}\n{profile}"))?;
-        fs::write(folder.join(plot), report::plot(loads, samples, headlines))?;
         println!("written to {}", folder.display());
-        Ok(())
+        if self.is_published() { super::page_charts::run() } else { Ok(()) }
     }
 }
 

@@ -1,4 +1,4 @@
-//! Renders the benchmark results as a table and a plot. Each figure is a median with its range. Ratios between systems
+//! Renders the benchmark results as tables. Each figure is a median with its range. Ratios between systems
 //! are computed within each round.
 
 use std::collections::BTreeMap;
@@ -9,7 +9,7 @@ use super::headlines::Headline;
 use super::loads::Load;
 use super::results::Sample;
 use super::run::Figure;
-use crate::bench::chart::{self, Bar, median};
+use crate::bench::chart::median;
 
 /// One row of the table: all rounds of one metric under one load.
 struct Line<'a> {
@@ -103,7 +103,8 @@ const COLUMNS: &str = "| Barnabas | Apache Kafka | Ratio | Floor | Ratio to floo
 pub fn document(loads: &[Load], samples: &[Sample], about: &About<'_>) -> String {
     let About { title, run, plot, headlines } = about;
     let lines = lines(loads, samples);
-    let mut text = format!("# {title}\n\n![Ratios to Apache Kafka]({plot})\n\n| Figure | Load {COLUMNS}\n");
+    let mut text =
+        format!("# {title}\n\n![Times better than Apache Kafka]({plot})\n\n| Figure | Load {COLUMNS}\n");
     for headline in *headlines {
         if let Some(line) = lines.iter().find(|line| line.is(headline)) {
             let cells = line.cells().replacen(" | ", &format!(" | `{}` | ", line.load), 1);
@@ -137,24 +138,6 @@ pub fn document(loads: &[Load], samples: &[Sample], about: &About<'_>) -> String
     text
 }
 
-/// One bar for each headline.
-pub fn plot(loads: &[Load], samples: &[Sample], headlines: &[Headline]) -> String {
-    let lines = lines(loads, samples);
-    let bars: Vec<Bar<'_>> = headlines
-        .iter()
-        .filter_map(|headline| {
-            let line = lines.iter().find(|line| line.is(headline))?;
-            let mut ratios = line.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Kafka);
-            if !line.figure.more_is_better {
-                ratios.iter_mut().for_each(|ratio| *ratio = 1.0 / *ratio);
-            }
-            ratios.retain(|ratio| ratio.is_finite() && *ratio > 0.0);
-            (!ratios.is_empty()).then_some(Bar { title: headline.title, ratios })
-        })
-        .collect();
-    chart::svg("Times better than Apache Kafka", &bars)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -181,7 +164,8 @@ mod tests {
             "{text}"
         );
         assert_eq!(text.matches("0.38 (").count(), 1, "a headline stands once");
-        assert!(plot(LOADS, &samples, ONE_NODE).contains("End-to-end latency, p99"));
+        let (_, svg) = crate::bench::page_charts::draw(&text).unwrap().unwrap();
+        assert!(svg.contains(">End-to-end latency, p99<") && svg.contains(">2.6×<"), "{svg}");
     }
 
     #[test]
