@@ -28,6 +28,7 @@ use crate::support::subject;
   cargo xtask bench --list
   cargo xtask bench --quick --only produce
   cargo xtask bench --nodes 3
+  cargo xtask bench --only fetch --without kafka --baseline /usr/bin/barnabas
   cargo xtask bench streams word-count"
 )]
 pub struct Bench {

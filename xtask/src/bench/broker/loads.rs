@@ -246,7 +246,9 @@ fn fetch(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let subject = broker(bench, &settings, 6)?;
     bench.load(&settings.bootstrap(), "produce", &options)?;
     warm_up(&subject, || bench.load(&settings.bootstrap(), "fetch", &options))?;
-    let (seen, cpu) = measured(&subject, || bench.load(&settings.bootstrap(), "fetch", &options))?;
+    // A single pass takes under a second, which is too short to compare CPU times.
+    let repeated = [("bytes", (8 * bytes).to_string())];
+    let (seen, cpu) = measured(&subject, || bench.load(&settings.bootstrap(), "fetch", &repeated))?;
     subject.stop()?;
     let gib = seen.number("bytes")? / GIB;
     Ok(vec![

@@ -42,12 +42,14 @@ pub enum MeasuredSystem {
     Barnabas,
     Kafka,
     Floor,
+    /// Another binary of Barnabas.
+    Baseline,
 }
 
 impl MeasuredSystem {
     fn kind(self) -> Option<Kind> {
         match self {
-            MeasuredSystem::Barnabas => Some(Kind::Barnabas),
+            MeasuredSystem::Barnabas | MeasuredSystem::Baseline => Some(Kind::Barnabas),
             MeasuredSystem::Kafka => Some(Kind::Kafka),
             MeasuredSystem::Floor => None,
         }
@@ -78,6 +80,9 @@ pub struct BrokerBench {
     /// Leave out these brokers
     #[arg(long, value_enum, value_delimiter = ',')]
     without: Vec<Kind>,
+    /// Compare with this other binary of Barnabas, which takes the turns of the floor
+    #[arg(long, value_name = "BINARY")]
+    baseline: Option<PathBuf>,
     /// Number of nodes: 1, or 3 for the loads of a cluster (docs/benchmarks/three-nodes.md)
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=3))]
     nodes: u8,
@@ -114,12 +119,17 @@ impl BrokerBench {
         if loads.is_empty() {
             bail!("no load begins with {}; --list shows all loads", self.only.join(" or "));
         }
+        if let Some(baseline) = &self.baseline {
+            ensure!(baseline.is_file(), "--baseline needs a binary, and {} is none", baseline.display());
+            ensure!(!self.without.contains(&Kind::Barnabas), "--baseline contradicts --without barnabas");
+        }
         let folder = self.folder.clone().unwrap_or_else(|| root().join("target/bench"));
         fs::create_dir_all(&folder)?;
         if !self.without.contains(&Kind::Barnabas) {
             subject::build(Kind::Barnabas)?;
         }
         let bench = Bench {
+            program: None,
             load_client: install::go("bench/load", "load")?,
             sizes: Sizes::new(self.quick, self.recovery_gib, self.cleaning_gib),
             shards: self.shards,
@@ -152,15 +162,26 @@ impl BrokerBench {
 
     /// Whether this run replaces the published figures.
     fn is_published(&self) -> bool {
-        !self.quick && self.only.is_empty() && self.without.is_empty() && self.shards == 1
+        !self.quick
+            && self.only.is_empty()
+            && self.without.is_empty()
+            && self.shards == 1
+            && self.baseline.is_none()
     }
 
     fn results(&self, folder: &Path) -> Result<Results> {
         // A short experiment must not overwrite a run of hours.
         let name = if self.is_published() { "results" } else { "partial-results" };
         let path = folder.join(format!("{name}-{}.json", self.nodes));
-        let options =
-            (self.quick, self.shards, &self.without, self.recovery_gib, self.cleaning_gib, self.fill_gib);
+        let options = (
+            self.quick,
+            self.shards,
+            &self.without,
+            &self.baseline,
+            self.recovery_gib,
+            self.cleaning_gib,
+            self.fill_gib,
+        );
         // Many builds have the same version.
         let built = subject::binary().ok().and_then(|binary| fs::metadata(binary).ok()?.modified().ok());
         let conditions = format!("{options:?}, a binary of {built:?} and {}", version_and_hardware()?);
@@ -176,7 +197,12 @@ impl BrokerBench {
                 filler.top_up()?;
             }
             println!("==> round {} of {}: {} {party:?}", round + 1, self.rounds.max(1), load.name);
-            let figures = (load.run)(bench, party);
+            let figures = if party == MeasuredSystem::Baseline {
+                let program = self.baseline.as_ref().map(std::path::absolute).transpose()?;
+                (load.run)(&Bench { program, ..bench.clone() }, MeasuredSystem::Barnabas)
+            } else {
+                (load.run)(bench, party)
+            };
             bench.clear();
             for figure in figures.with_context(|| format!("{party:?}"))? {
                 println!("    {} {:.4} {}", figure.metric, figure.value, figure.unit);
@@ -188,7 +214,9 @@ impl BrokerBench {
 
     /// The systems in the order in which they are measured in this round. Each round starts with a different system.
     fn parties(&self, round: usize) -> Vec<MeasuredSystem> {
-        let mut parties = vec![MeasuredSystem::Floor, MeasuredSystem::Barnabas, MeasuredSystem::Kafka];
+        let reference =
+            if self.baseline.is_some() { MeasuredSystem::Baseline } else { MeasuredSystem::Floor };
+        let mut parties = vec![reference, MeasuredSystem::Barnabas, MeasuredSystem::Kafka];
         parties.retain(|party| party.kind().is_none_or(|kind| !self.without.contains(&kind)));
         let first = round % parties.len();
         parties.rotate_left(first);
@@ -234,6 +262,9 @@ impl BrokerBench {
         }
         let table = report::document(loads, samples, &report::About { title, run: &run, plot, headlines });
         println!("\n{table}");
+        if self.baseline.is_some() {
+            println!("{}", report::against_baseline(loads, samples));
+        }
         let profile = fs::read_to_string(root().join(format!("bench/PROFILE{name}.md")))?;
         // The notes move from `bench` into a section of the manual.
         let profile = profile.replace("](../docs/", "](../");

@@ -138,6 +138,22 @@ pub fn document(loads: &[Load], samples: &[Sample], about: &About<'_>) -> String
     text
 }
 
+/// A table of all figures of the two binaries.
+pub fn against_baseline(loads: &[Load], samples: &[Sample]) -> String {
+    let mut text =
+        "| Load | Figure | Barnabas | Baseline | Ratio | Over 5 % worse |\n|--|--|--|--|--|--|\n".to_owned();
+    for line in lines(loads, samples) {
+        let Figure { metric, unit, more_is_better, .. } = line.figure;
+        let ratios = line.ratios(MeasuredSystem::Barnabas, MeasuredSystem::Baseline);
+        let is_worse = if *more_is_better { median(&ratios) < 0.95 } else { median(&ratios) > 1.05 };
+        let cells = [line.of(MeasuredSystem::Barnabas), line.of(MeasuredSystem::Baseline), &ratios];
+        let cells = cells.map(spread).join(" | ");
+        let verdict = if is_worse { "yes" } else { "" };
+        let _ = writeln!(text, "| `{}` | {metric} ({unit}) | {cells} | {verdict} |", line.load);
+    }
+    text
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -166,6 +182,18 @@ mod tests {
         assert_eq!(text.matches("0.38 (").count(), 1, "a headline stands once");
         let (_, svg) = crate::bench::page_charts::draw(&text).unwrap().unwrap();
         assert!(svg.contains(">End-to-end latency, p99<") && svg.contains(">2.6×<"), "{svg}");
+    }
+
+    #[test]
+    fn a_figure_that_is_worse_than_the_baseline_is_marked() {
+        for (value, more_is_better, is_worse) in
+            [(1.06, false, true), (1.04, false, false), (1.06, true, false), (0.94, true, true)]
+        {
+            let mut samples =
+                [sample(MeasuredSystem::Barnabas, value), sample(MeasuredSystem::Baseline, 1.0)];
+            samples[0].figure.more_is_better = more_is_better;
+            assert_eq!(against_baseline(LOADS, &samples).contains("yes"), is_worse, "{value}");
+        }
     }
 
     #[test]

@@ -108,6 +108,8 @@ impl Seen {
 
 #[derive(Clone)]
 pub struct Bench {
+    /// A binary of Barnabas to run instead of the current build.
+    pub program: Option<PathBuf>,
     pub load_client: PathBuf,
     pub sizes: Sizes,
     pub shards: usize,
@@ -128,6 +130,7 @@ impl Bench {
         };
         settings.java = JAVA_AS_SHIPPED.iter().map(|&option| option.to_owned()).collect();
         settings.processors = Some(processors(self.shards));
+        settings.program.clone_from(&self.program);
         self.clear();
         Ok(Some(settings))
     }

@@ -40,6 +40,7 @@ impl Cluster {
         for node in &mut nodes.0 {
             node.settings.logs_info = true;
             node.settings.java = JAVA_AS_SHIPPED.iter().map(|&option| option.to_owned()).collect();
+            node.settings.program.clone_from(&bench.program);
             node.start()?;
         }
         Ok(Cluster { nodes })

@@ -52,6 +52,7 @@ impl Soak {
         let bucket = folder.join("bucket");
         fs::create_dir_all(&bucket)?;
         let bench = Bench {
+            program: None,
             load_client: install::go("bench/load", "load")?,
             sizes: Sizes::new(false, 0, 0),
             shards: self.shards,

@@ -64,6 +64,7 @@ impl TieringBench {
         subject::build(Kind::Barnabas)?;
         let mut filler = Filler::new(folder.join("fill"), self.fill_gib.map_or_else(available_gib, Ok)?)?;
         let bench = Bench {
+            program: None,
             load_client: install::go("bench/load", "load")?,
             sizes: Sizes { bytes: self.mib << 20, seconds: self.seconds, ..Sizes::new(false, 0, 0) },
             shards: 1,
