@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::MeasuredSystem;
+use crate::bench::chart::median;
 use crate::support::install::quietly;
 use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Settings, Subject};
 
@@ -88,12 +89,21 @@ pub struct Figure {
     pub more_is_better: bool,
 }
 
-pub fn less(metric: &'static str, value: f64, unit: &'static str) -> Figure {
+pub fn less(metric: &str, value: f64, unit: &'static str) -> Figure {
     Figure { metric: metric.to_owned(), value, unit: unit.to_owned(), more_is_better: false }
 }
 
-pub fn more(metric: &'static str, value: f64, unit: &'static str) -> Figure {
+pub fn more(metric: &str, value: f64, unit: &'static str) -> Figure {
     Figure { more_is_better: true, ..less(metric, value, unit) }
+}
+
+/// Runs three passes, which return the same metrics, and returns the median of each.
+pub fn median_of_three(mut pass: impl FnMut() -> Result<Vec<Figure>>) -> Result<Vec<Figure>> {
+    let mut figures = pass()?;
+    for ((first, second), third) in figures.iter_mut().zip(pass()?).zip(pass()?) {
+        first.value = median(&[first.value, second.value, third.value]);
+    }
+    Ok(figures)
 }
 
 /// The JSON output of the load generator.

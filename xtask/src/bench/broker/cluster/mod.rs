@@ -6,6 +6,7 @@ mod many;
 mod mix;
 mod nodes;
 mod produce;
+mod small_batches;
 pub mod soak;
 
 use super::loads::Load;
@@ -19,10 +20,15 @@ pub fn repeats_itself(load: &Load) -> bool {
 pub const LOADS: &[Load] = &[
     Load {
         name: "mix",
-        about: "4,000 JSON events per second with lz4 and zstd, TLS, acks=all, 200 partitions of 3 replicas, two groups; a shard for each processor",
+        about: "4,000 JSON events per second with lz4 and zstd, TLS, acks=all, 200 partitions of 3 replicas, two groups; a shard for each processor; the low rate is 200 per second",
         run: mix::with_defaults,
     },
     Load { name: "mix-one-shard", about: "the same with one shard", run: mix::with_one_shard },
+    Load {
+        name: "small-batches",
+        about: "2,000 keyed events per second, a linger of 20 ms, acks=all, 200 partitions of 3 replicas, one consumer",
+        run: small_batches::measure,
+    },
     Load {
         name: "replicated-1k",
         about: "1 KiB records, 6 partitions, 3 replicas, acks=all; CPU of all nodes, floor of three writes and two fetches",

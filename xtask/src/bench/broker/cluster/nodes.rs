@@ -4,14 +4,14 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 
-use crate::bench::broker::run::{Bench, Figure, KAFKA_TUNING, less};
+use crate::bench::broker::run::{Bench, Figure, KAFKA_TUNING, Seen, less};
 use crate::bench::broker::secure;
 use crate::bench::warm_up::warm_up;
 use crate::support::node_log;
 use crate::support::quorum_nodes::{Nodes, Voters};
 use crate::support::subject::{JAVA_AS_SHIPPED, Kind, Subject};
 
-const NODES: usize = 3;
+pub const NODES: usize = 3;
 
 pub struct Cluster {
     pub nodes: Nodes,
@@ -79,6 +79,14 @@ impl Cluster {
     /// CPU seconds that all nodes have used so far.
     pub fn cpu_seconds(&self) -> Result<f64> {
         self.subjects().map(Subject::cpu_seconds).sum()
+    }
+
+    /// Runs a load. Returns its figures, and the number of cores that all nodes used meanwhile.
+    pub fn cores(&self, load: impl FnOnce() -> Result<Seen>) -> Result<(Seen, f64)> {
+        let before = self.cpu_seconds()?;
+        let seen = load()?;
+        let cores = (self.cpu_seconds()? - before) / seen.number("seconds")?;
+        Ok((seen, cores))
     }
 
     /// Repeats `pass` until all nodes are warm.

@@ -1,6 +1,6 @@
 //! The cost of writing each record to three replicas.
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 
 use super::nodes::Cluster;
 use crate::bench::broker::MeasuredSystem;
@@ -62,18 +62,13 @@ pub fn end_to_end(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     };
     let seconds = bench.sizes.seconds;
     cluster.warm_up(|| bench.load_anywhere(&cluster.bootstrap(), "endtoend", &options(seconds / 2 + 1)))?;
-    let before = cluster.cpu_seconds()?;
-    let seen = bench.load_anywhere(&cluster.bootstrap(), "endtoend", &options(seconds))?;
-    let cpu = cluster.cpu_seconds()? - before;
+    let (seen, cores) =
+        cluster.cores(|| bench.load_anywhere(&cluster.bootstrap(), "endtoend", &options(seconds)))?;
     cluster.stop()?;
-    let elapsed = seen.number("seconds")?;
-    if elapsed <= 0.0 {
-        bail!("the load took no time");
-    }
     Ok(vec![
         less("p50", seen.number("p50")? / 1000.0, "ms"),
         less("p99", seen.number("p99")? / 1000.0, "ms"),
         less("p99.9", seen.number("p999")? / 1000.0, "ms"),
-        less("CPU of three nodes", cpu / elapsed, "cores"),
+        less("CPU of three nodes", cores, "cores"),
     ])
 }

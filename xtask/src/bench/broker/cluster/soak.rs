@@ -116,7 +116,7 @@ fn run_one_minute(bench: &Bench, address: &str, usage: impl Fn() -> Result<[f64;
     let options = options.map(|(name, value)| (name, value.to_owned()));
     thread::scope(|scope| {
         let transactions = scope.spawn(|| bench.load_anywhere(address, "commit", &options));
-        let mix = scope.spawn(|| mix::load(bench, address, "mix", 60));
+        let mix = scope.spawn(|| mix::load(bench, address, "mix", mix::EVENTS_PER_SECOND, 60));
         let mut usages = Vec::new();
         while !mix.is_finished() {
             usages.push(usage()?);
