@@ -27,6 +27,7 @@ CLUSTER_ID = "QmFybmFiYXMgYmFsYW5jZQ"
 # The number of partitions of each topic, and its share of the data that is written beforehand.
 TOPICS = {"clicks": (48, 0.6), "logs": (7, 0.3), "users": (1, 0.01), "audit": (3, 0.09), "orders": (12, 0.0)}
 TIMEOUT_SECONDS = 900
+CONTROL = Path(__file__).parent.with_name("disk_control.py")
 
 Replica = tuple[str, int, int]
 
@@ -79,6 +80,12 @@ class Cluster:
                 topic, _, index = replica["partition"].rpartition("-")
                 sizes[topic, int(index)] = max(replica["size"], sizes.get((topic, int(index)), 0))
         return sizes
+
+    def disk_bytes(self) -> list[int]:
+        """The bytes that all nodes have read from the disk, and those that they have written."""
+        files = [Path(f"/proc/{process.pid}/io").read_text() for process in self.processes]
+        counters = [dict(line.split(": ") for line in file.splitlines()) for file in files]
+        return [sum(int(node[name]) for node in counters) for name in ("read_bytes", "write_bytes")]
 
     def stop(self) -> None:
         for process in self.processes:
@@ -183,13 +190,40 @@ def placement(admin: AdminClient) -> tuple[set[Replica], Counter[int]]:
     return replicas, leaders
 
 
+def watch(cluster: Cluster, admin: AdminClient, seen: set[Replica]) -> bool:
+    """Adds the replicas of the next two seconds to `seen`. Returns whether moves remain."""
+    # A move takes two rounds of the balancer at least, so none is missed.
+    for _ in range(10):
+        time.sleep(0.2)
+        seen |= placement(admin)[0]
+    return bool(json.loads(cluster.run("cluster", "balance", "--status", "--json"))["jobs"])
+
+
+def control(cluster: Cluster, admin: AdminClient, load: Load, seconds: float, rates: list[float]) -> list[float]:
+    """Lets another process read and write at `rates`. Returns the p99 beside it, and the rates that it has reached."""
+    options = [f"{cluster.directory}/control", str(seconds), f"--read={rates[0]}", f"--write={rates[1]}"]
+    with subprocess.Popen([sys.executable, CONTROL, *options], stdout=subprocess.PIPE) as process:
+        load.take_p99_ms()
+        # The last round ends before the control does, which then deletes its file.
+        until = time.monotonic() + seconds - 2.5
+        # Watching delays the producer too, so the control must have it as well.
+        watch(cluster, admin, set())
+        while time.monotonic() < until:
+            watch(cluster, admin, set())
+        p99_ms = load.take_p99_ms()
+        output, _ = process.communicate()
+    if process.returncode:
+        sys.exit("the control has failed")
+    return [p99_ms, *map(float, output.split())]
+
+
 def change(name: str, cluster: Cluster, load: Load, brokers: range, begin: Callable[[], object]) -> str:
     """Calls `begin`, and follows the moves until all replicas are on `brokers`. Returns a row of the table."""
     admin = AdminClient({"bootstrap.servers": cluster.servers, "log_level": 2})
     sizes = cluster.sizes()
     before, _ = placement(admin)
     load.take_p99_ms()
-    time.sleep(20)
+    time.sleep(10)
     usual_ms = load.take_p99_ms()
     begin()
     deadline = time.monotonic() + TIMEOUT_SECONDS
@@ -199,19 +233,18 @@ def change(name: str, cluster: Cluster, load: Load, brokers: range, begin: Calla
         replicas, leaders = placement(admin)
     load.take_p99_ms()
     began = time.monotonic()
-    copied = replicas - before
-    while json.loads(cluster.run("cluster", "balance", "--status", "--json"))["jobs"]:
+    disk_before = cluster.disk_bytes()
+    seen = set(replicas)
+    while watch(cluster, admin, seen):
         if time.monotonic() > deadline:
             sys.exit(f"{name}: the moves have not ended after {TIMEOUT_SECONDS} s")
-        # A move takes two rounds of the balancer at least, so none is missed.
-        for _ in range(10):
-            time.sleep(0.2)
-            copied |= placement(admin)[0] - before
     seconds = time.monotonic() - began
     moving_ms = load.take_p99_ms()
+    rates = [(end - start) / seconds for start, end in zip(disk_before, cluster.disk_bytes(), strict=True)]
     time.sleep(2)
+    control_ms, *control_rates = control(cluster, admin, load, seconds, rates)
     replicas, leaders = placement(admin)
-    copied |= replicas - before
+    copied = (seen | replicas) - before
     moved = sum(sizes[topic, index] for topic, index, _ in copied)
     staying = Counter({broker: 0 for broker in brokers})
     for topic, index, broker in before:
@@ -226,7 +259,9 @@ def change(name: str, cluster: Cluster, load: Load, brokers: range, begin: Calla
         f"{moved >> 20} ({moved / minimum:.2f})",
         ", ".join(str(counts[broker]) for broker in brokers),
         ", ".join(str(leaders[broker]) for broker in brokers),
-        f"{usual_ms:.1f} / {moving_ms:.1f} ({moving_ms / usual_ms:.2f})",
+        f"{usual_ms:.1f} / {moving_ms:.1f} / {control_ms:.1f}",
+        f"{moving_ms / control_ms:.2f}",
+        " / ".join(f"{read / 2**20:.0f} + {written / 2**20:.0f}" for read, written in (rates, control_rates)),
     ]
     return "| " + " | ".join(cells) + " |"
 
@@ -240,6 +275,9 @@ def measure(cluster: Cluster, mebibytes: int) -> list[str]:
         time.sleep(0.2)
     print(f"writing {mebibytes} MiB", file=sys.stderr)
     fill(cluster, mebibytes)
+    # The control has its own file to read, so that it leaves the nodes' files in the page cache.
+    (cluster.directory / "control").mkdir()
+    (cluster.directory / "control/data").write_bytes(random.randbytes(1 << 20) * 128)
     # Old data is on the disk. Otherwise its writeback would fall into the measurements.
     os.sync()
     load = Load(cluster.servers)
@@ -253,8 +291,11 @@ def measure(cluster: Cluster, mebibytes: int) -> list[str]:
     def remove() -> None:
         cluster.run("broker", "remove", "4", "5", "6", "--no-wait")
 
-    print("| Brokers | Seconds | MiB copied (of the minimum) | Replicas | Leaders | p99 ms, before / meanwhile |")
-    print("|---|---|---|---|---|---|")
+    print(
+        "| Brokers | Seconds | MiB copied (of the minimum) | Replicas | Leaders | p99 ms, before / moves / control "
+        "| Moves against control | MiB/s read + written, moves / control |"
+    )
+    print("|---" * 8 + "|")
     print(change("3 to 6", cluster, load, range(1, 7), add), flush=True)
     print(change("6 to 3", cluster, load, range(1, 4), remove), flush=True)
     load.finish()

@@ -5,8 +5,9 @@ use anyhow::Result;
 use crate::support::connector_programs::{self, RECIPES};
 use crate::support::{install, shell};
 
-const SCRIPTS: [&str; 11] = [
+const SCRIPTS: [&str; 12] = [
     "bench/balancing/balancing.py",
+    "bench/disk_control.py",
     "bench/instructions",
     "bench/mirror/mirror.py",
     "bench/services/services.py",

@@ -5,6 +5,7 @@ mod cleaning;
 mod cluster;
 mod cold_reader;
 mod compressed;
+mod control;
 mod floor;
 mod groups;
 mod headlines;

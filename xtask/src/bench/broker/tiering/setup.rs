@@ -109,7 +109,7 @@ impl Setup<'_> {
     }
 }
 
-fn store_folder(bench: &Bench) -> PathBuf {
+pub fn store_folder(bench: &Bench) -> PathBuf {
     bench.folder.join("store")
 }
 

@@ -1,11 +1,11 @@
 //! One broker uploads a topic and reads it back: its processor time, the reader's rate, and what a producer notices.
 
 use std::process::Command;
-use std::thread;
 
-use anyhow::{Result, anyhow, ensure};
+use anyhow::{Result, ensure};
 
-use super::setup::{EXPIRING, PARTITIONS, Setup, TIERED, wait_until_deleted};
+use super::setup::{EXPIRING, PARTITIONS, Setup, TIERED, store_folder, wait_until_deleted};
+use crate::bench::broker::control::Control;
 use crate::bench::broker::loads::GIB;
 use crate::bench::broker::run::{Figure, Seen, less, measured, more, warm_up};
 use crate::bench::warm_up::warm_up_longer;
@@ -98,31 +98,26 @@ impl Run<'_> {
         self.load("create", LIVE, &[])?;
         warm_up(&self.subject, || self.produce_p99_ms(seconds / 2 + 1))?;
         let usual = self.produce_p99_ms(seconds)?;
+        let mut processes = vec![self.subject.process.id()];
         // The reader and the S3 server share the producer's processor. They must not delay the producer itself.
         if let Some(server) = &self.setup.s3 {
+            processes.push(server.process.id());
             let process = server.process.id().to_string();
             quietly(Command::new("chrt").args(["--all-tasks", "--idle", "--pid", "0", &process]))?;
         }
         let bench = self.setup.bench;
+        let folder = store_folder(bench);
+        let control = Control { bench, processes, folder: &folder, seconds: seconds + 1 };
         let address = self.subject.settings.bootstrap();
         let options = [
             ("topic", HISTORY.to_owned()),
             ("partitions", PARTITIONS.to_string()),
-            ("seconds", seconds.to_string()),
+            ("seconds", control.seconds.to_string()),
         ];
-        let (beside, read) = thread::scope(|scope| {
-            let reader = scope.spawn(|| bench.load_when_idle(&address, "catchups", &options));
-            (self.produce_p99_ms(seconds), reader.join())
-        });
-        let beside = beside?;
-        let read = read.map_err(|_| anyhow!("the reader's thread has panicked"))??;
-        let rate = read.number("bytes")? / read.number("seconds")? / (1 << 20) as f64;
-        self.figures.extend([
-            less("produce p99, alone", usual, "ms"),
-            less("produce p99, beside a catch-up reader", beside, "ms"),
-            less("growth of the p99 beside that reader", beside / usual, "times"),
-            more("catch-up rate, beside the producer", rate, "MiB/s"),
-        ]);
+        let reader = || bench.load_when_idle(&address, "catchups", &options);
+        let compared = control.compare(reader, || self.produce_p99_ms(seconds))?;
+        self.figures.push(less("produce p99, alone", usual, "ms"));
+        self.figures.extend(compared);
         Ok(())
     }
 
