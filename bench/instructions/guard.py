@@ -1,4 +1,4 @@
-"""Counts the instructions of a Produce and a Fetch request in the debug binary, and compares them with `expected.json`.
+"""Counts the instructions of Produce and Fetch requests in the debug binary, and compares them with `expected.json`.
 `cargo xtask bench instructions` runs it."""
 
 import argparse
@@ -20,22 +20,34 @@ EXPECTED = Path(__file__).with_name("expected.json")
 TOLERANCE = 0.03
 REQUESTS = 300
 ROUNDS = 3
+RECORDS = 10
+PARTITIONS = 60
+WIDE_REQUESTS = 15
 
 
 def measure(binary: Path, directory: Path) -> dict[str, int]:
     run = Run(binary, directory)
     with counted([run.binary, "server", run.node_properties()], run.port, directory) as node:
-        run.write_batch("guard", 10, "none")
+        run.write_batch("guard", RECORDS, "none")
         connection = Connection(socket.create_connection(("127.0.0.1", run.port)))
         batch = connection.first_batch("guard")
-        requests: dict[str, Callable[[], object]] = {
-            "produce": functools.partial(connection.produce, "guard", batch),
-            "fetch": functools.partial(connection.first_batch, "guard"),
-        }
-        counts = {}
-        for name, request in requests.items():
+
+        def count(times: int, request: Callable[[], object]) -> int:
             # Timers add instructions to some rounds, and never take any away.
-            counts[name] = min(repeated(node, name, REQUESTS, request)[1] for _ in range(ROUNDS)) // REQUESTS
+            return min(repeated(node, "guard", times, request)[1] for _ in range(ROUNDS)) // times
+
+        counts = {
+            "produce": count(REQUESTS, lambda: connection.produce("guard", batch)),
+            "fetch": count(REQUESTS // 3, lambda: connection.first_batch("guard")),
+        }
+        create = ["topics", "create", "wide", "--partitions", str(PARTITIONS), "--bootstrap-server", run.bootstrap]
+        subprocess.run([run.binary, *create], check=True, capture_output=True)
+        produce = functools.partial(connection.produce, "wide", batch, partitions=PARTITIONS)
+        counts[f"produce, {PARTITIONS} partitions"] = count(WIDE_REQUESTS, produce)
+        # A consumer that keeps up fetches the last batch of each partition. Each round has one request to warm up.
+        last = (ROUNDS * (WIDE_REQUESTS + 1) - 1) * RECORDS
+        fetch = functools.partial(connection.fetch, "wide", PARTITIONS, last, 1 << 20)
+        counts[f"fetch, {PARTITIONS} partitions"] = count(4 * WIDE_REQUESTS, fetch)
         return counts
 
 

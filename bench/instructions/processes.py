@@ -35,16 +35,17 @@ class Counted:
 
     def count(self, name: str, work: Callable[[], object]) -> int:
         """The instructions of all threads while `work` runs. The profile is kept under `name`."""
-        self.control("--zero")
+        self.control("zero")
         work()
-        self.control("--dump")
+        self.control("dump")
         (dump,) = self.directory.glob(f"callgrind.{self.pid}.*")
         profile = dump.rename(self.directory / f"{name.replace(' ', '-')}.callgrind")
         totals = [line for line in profile.read_text().splitlines() if line.startswith("totals:")]
         return int(totals[0].split()[1])
 
-    def control(self, option: str) -> None:
-        subprocess.run(["callgrind_control", option, str(self.pid)], check=True, capture_output=True)
+    def control(self, command: str) -> None:
+        # `callgrind_control` does the same more slowly, and timers add instructions meanwhile.
+        subprocess.run(["vgdb", f"--pid={self.pid}", command], check=True, capture_output=True)
 
 
 @contextlib.contextmanager

@@ -40,7 +40,7 @@ def trace(binary: str, directory: Path) -> set[str]:
         producer = [binary, "console-producer", "--topic", "first", "--bootstrap-server", f"127.0.0.1:{port}"]
         subprocess.run(producer, input=b"record\n", check=True, capture_output=True)
         time.sleep(IDLE_S)
-        node.control("--dump")
+        node.control("dump")
         (dump,) = directory.glob(f"callgrind.{node.pid}.*")
         # A recursive call has its depth after an apostrophe.
         return set(re.findall(r"^fn=([^'\n]+)", dump.read_text(), re.MULTILINE))

@@ -21,18 +21,30 @@ class Connection:
         (size,) = struct.unpack(">i", self.reader.read(4))
         return self.reader.read(size)[4:]
 
-    def produce(self, topic: str, batch: bytes, transactional_id: str | None = None) -> None:
+    def produce(self, topic: str, batch: bytes, transactional_id: str | None = None, partitions: int = 1) -> None:
         body = string(transactional_id) + struct.pack(">hii", -1, 30_000, 1) + string(topic)
-        response = self.call(0, 7, body + struct.pack(">iii", 1, 0, len(batch)) + batch)
-        (error,) = struct.unpack_from(">h", response, 14 + len(topic))
-        if error:
-            raise RuntimeError(f"Produce to {topic}: error {error}")
+        parts = [struct.pack(">ii", index, len(batch)) + batch for index in range(partitions)]
+        response = self.call(0, 7, body + struct.pack(">i", partitions) + b"".join(parts))
+        for index in range(partitions):
+            (error,) = struct.unpack_from(">h", response, 14 + len(topic) + 30 * index)
+            if error:
+                raise RuntimeError(f"Produce to {topic}: error {error}")
+
+    def fetch(self, topic: str, partitions: int, offset: int, bytes_max: int) -> list[bytes]:
+        """The records of each partition."""
+        body = struct.pack(">iiiibiii", -1, 0, 0, bytes_max, 0, 0, -1, 1) + string(topic)
+        parts = [struct.pack(">iiqqi", index, -1, offset, -1, bytes_max) for index in range(partitions)]
+        response = self.call(1, 10, body + struct.pack(">i", partitions) + b"".join(parts) + struct.pack(">i", 0))
+        records = []
+        end = 20 + len(topic)
+        for _ in range(partitions):
+            (size,) = struct.unpack_from(">i", response, end + 34)
+            if size <= 0:
+                raise RuntimeError(f"Fetch from {topic} returned no batch")
+            end += 38 + size
+            records.append(response[end - size : end])
+        return records
 
     def first_batch(self, topic: str) -> bytes:
         """A limit of one byte yields exactly one batch."""
-        body = struct.pack(">iiiibiii", -1, 0, 0, 1, 0, 0, -1, 1) + string(topic)
-        response = self.call(1, 10, body + struct.pack(">iiiqqii", 1, 0, -1, 0, -1, 1, 0))
-        batch = response[20 + len(topic) + 38 :]
-        if not batch:
-            raise RuntimeError(f"Fetch from {topic} returned no batch")
-        return batch
+        return self.fetch(topic, 1, 0, 1)[0]
