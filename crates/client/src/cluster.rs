@@ -5,6 +5,7 @@
 mod cache;
 mod failover;
 mod pool;
+mod rack;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -75,16 +75,30 @@ pub struct ClusterOptions {
     pub security: Security,
     /// Whether the bootstrap servers are tried again when no known node answers: `metadata.recovery.strategy`.
     pub rebootstraps: bool,
+    /// `client.rack`, for producers. Empty for none. A consumer has its own in `ConsumerConfig`.
+    pub client_rack: String,
+    /// `partitioner.rack.aware`: producers send records without a key to partitions whose leaders are in `client_rack`,
+    /// as long as there are any (KIP-1123).
+    pub partitioner_rack_aware: bool,
 }
+
+pub(crate) const RACK: &str = "client.rack";
+pub(crate) const RACK_AWARE: &str = "partitioner.rack.aware";
 
 impl From<ClientConfig> for ClusterOptions {
     fn from(config: ClientConfig) -> ClusterOptions {
-        ClusterOptions { config, security: Security::default(), rebootstraps: true }
+        ClusterOptions {
+            config,
+            security: Security::default(),
+            rebootstraps: true,
+            client_rack: String::new(),
+            partitioner_rack_aware: false,
+        }
     }
 }
 
 impl ClusterOptions {
-    /// Reads the properties that all clients share, and the key stores that they name. Ignores other properties.
+    /// Reads the properties that have a field in this struct, and the key stores that they name. Ignores the others.
     pub fn from_properties(properties: &Properties) -> Result<ClusterOptions, Error> {
         let values = &*resolved(properties)?;
         let mut options = ClusterOptions::from(ClientConfig::read(values)?);
@@ -95,7 +109,20 @@ impl ClusterOptions {
             &mut options.rebootstraps,
         )?;
         options.security = Security::from_properties(properties)?;
+        options.read_rack(values)?;
         Ok(options)
+    }
+
+    /// Overrides the two settings of rack-aware partitioning, as far as the properties have them.
+    pub(crate) fn read_rack(&mut self, properties: &Properties) -> Result<(), Error> {
+        let reader = PropertyReader(properties);
+        reader.trimmed_text(RACK, &mut self.client_rack);
+        reader.flag(RACK_AWARE, &mut self.partitioner_rack_aware)
+    }
+
+    /// The rack whose leaders a producer prefers.
+    pub(crate) fn partitioner_rack(&self) -> Option<&str> {
+        (self.partitioner_rack_aware && !self.client_rack.is_empty()).then_some(self.client_rack.as_str())
     }
 }
 

@@ -4,6 +4,7 @@
 
 use settings::{Definition, did_you_mean};
 
+use crate::config::{RACK, RACK_AWARE};
 use crate::properties::resolve_properties;
 use crate::tables::{
     ADMIN, ADMIN_IDLE, COMMON, COMMON_IDLE, CONSUMER, CONSUMER_IDLE, PRODUCER, PRODUCER_IDLE, SECURITY,
@@ -86,6 +87,13 @@ pub(crate) fn check(kinds: &[ClientKind], properties: &Properties) -> Result<Vec
         } else if !works {
             warnings.push(format!(
                 "The configuration '{name}' has no effect: this client does not support it yet."
+            ));
+        } else if name == RACK
+            && !kinds.contains(&ClientKind::Consumer)
+            && !properties.contains_key(RACK_AWARE)
+        {
+            warnings.push(format!(
+                "The configuration '{RACK}' has no effect on a producer without {RACK_AWARE}=true."
             ));
         }
     }

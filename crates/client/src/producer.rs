@@ -41,7 +41,9 @@ pub use transactional::{
 pub use whole_batch::{BatchCompletion, BatchOutcome, ProducerBatch};
 
 use crate::boxed::BoxFuture;
+use crate::config::{RACK, RACK_AWARE};
 use crate::metrics::Meter;
+use crate::properties::resolved;
 use crate::random::Random;
 use crate::{
     ClientKind, Cluster, Error, ProducerMetrics, ProducerRecord, Properties, TopicMetadata, check_properties,
@@ -103,6 +105,7 @@ impl Producer {
     /// Must be called inside a tokio runtime, which runs the sending task. If that runtime ends, the next call to `send`
     /// or `flush` moves the task to the caller's runtime.
     pub fn new(cluster: Cluster, config: ProducerConfig) -> Producer {
+        warn_of_unused_rack(&cluster, &config);
         let free = config.buffer_bytes_max.min(Semaphore::MAX_PERMITS);
         let inner = Arc::new(Inner::new(cluster, config.workable(), free));
         inner.keep_sending();
@@ -111,11 +114,19 @@ impl Producer {
 
     /// Like `new`, from Kafka's producer properties. Warnings about properties without effect go to
     /// `ClientConfig::warn`.
-    pub fn from_properties(cluster: Cluster, properties: &Properties) -> Result<Producer, Error> {
+    pub fn from_properties(mut cluster: Cluster, properties: &Properties) -> Result<Producer, Error> {
         let config = ProducerConfig::from_properties(properties)?;
         check_properties(&[ClientKind::Producer], properties)?
             .iter()
             .for_each(|text| (cluster.config().warn)(text));
+        let mut options = cluster.options().clone();
+        options.read_rack(&*resolved(properties)?)?;
+        // The other producers of this cluster keep their rack.
+        if options.partitioner_rack_aware != cluster.options().partitioner_rack_aware
+            || options.partitioner_rack() != cluster.options().partitioner_rack()
+        {
+            cluster = Cluster::with_options(options);
+        }
         Ok(Producer::new(cluster, config))
     }
 
@@ -454,7 +465,13 @@ impl Inner {
         {
             return current;
         }
-        let mut available: Vec<i32> = (0..partitions).filter(|partition| has_leader(*partition)).collect();
+        let mut available = match self.config.partitioning {
+            Partitioning::Default => self.cluster.partitions_in_rack(topic),
+            Partitioning::RoundRobin => Vec::new(),
+        };
+        if available.is_empty() {
+            available = (0..partitions).filter(|partition| has_leader(*partition)).collect();
+        }
         if available.is_empty() {
             available = (0..partitions).collect();
         }
@@ -462,6 +479,20 @@ impl Inner {
             Partitioning::RoundRobin => sticky.round_robin(&available),
             Partitioning::Default => sticky.next(&available, self.config.batch_bytes, size, &self.random),
         }
+    }
+}
+
+/// Kafka refuses `partitioner.rack.aware` without a rack. Release 0.3.0 accepted such properties, so this client warns.
+fn warn_of_unused_rack(cluster: &Cluster, config: &ProducerConfig) {
+    let options = cluster.options();
+    if !options.partitioner_rack_aware {
+        return;
+    }
+    let warn = options.config.warn;
+    if options.client_rack.is_empty() {
+        warn(&format!("The configuration '{RACK_AWARE}' has no effect without {RACK}."));
+    } else if config.partitioning != Partitioning::Default {
+        warn(&format!("The configuration '{RACK_AWARE}' has no effect with partitioner.class."));
     }
 }
 

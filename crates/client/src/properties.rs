@@ -58,6 +58,12 @@ impl PropertyReader<'_> {
         }
     }
 
+    pub fn trimmed_text(&self, key: &str, into: &mut String) {
+        if let Some(value) = self.0.get(key) {
+            value.trim().clone_into(into);
+        }
+    }
+
     pub fn flag(&self, key: &str, into: &mut bool) -> Result<(), Error> {
         let Some(value) = self.0.get(key) else { return Ok(()) };
         *into = match value.trim() {

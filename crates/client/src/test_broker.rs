@@ -103,6 +103,8 @@ pub struct State {
     pub partitions_added: i32,
     /// If true, the partitions counted by `partitions_added` have no leader.
     pub lacks_leaders: bool,
+    /// If not empty, the leader of each partition in the metadata.
+    pub leaders: Vec<i32>,
     /// The throttle time in Metadata responses.
     pub throttle_time_ms: i32,
     /// The delay of each response.

@@ -24,6 +24,8 @@ pub struct State {
     /// Whether the bootstrap servers' host names have been checked. This is done only once, so a later DNS failure is
     /// treated as retriable.
     pub has_checked_names: bool,
+    /// Whether a producer has compared `client.rack` with the racks of the brokers.
+    pub has_checked_rack: bool,
     pub metadata: Metadata,
     pub newest: BTreeMap<String, Newest>,
 }

@@ -230,7 +230,7 @@ impl ConsumerConfig {
         if let Some(text) = properties.get("partition.assignment.strategy") {
             config.assignors = assignors(text)?;
         }
-        reader.text("client.rack", &mut config.client_rack);
+        reader.trimmed_text("client.rack", &mut config.client_rack);
         config.check()?;
         Ok(config)
     }

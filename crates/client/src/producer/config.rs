@@ -109,7 +109,8 @@ const ACKS: &[(&str, Acks)] =
     &[("all", Acks::All), ("-1", Acks::All), ("0", Acks::None), ("1", Acks::Leader)];
 
 impl ProducerConfig {
-    /// Reads Kafka's producer properties. An invalid value gives `Error::Config`.
+    /// Reads Kafka's producer properties. An invalid value gives `Error::Config`. This struct cannot hold
+    /// `partitioner.rack.aware` and `client.rack`: `Cluster::from_properties` and `Producer::from_properties` read them.
     pub fn from_properties(properties: &Properties) -> Result<ProducerConfig, Error> {
         let config = ProducerConfig::read(properties)?;
         if properties.contains_key("transactional.id") {

@@ -136,6 +136,7 @@ impl Inner {
         if self.refreshing.load(Ordering::Acquire) {
             return None;
         }
+        self.cluster.check_rack();
         let mut age_max = self.cluster.config().metadata_max_age;
         if self.config.acks == Acks::None {
             age_max = age_max.min(UNANSWERED_METADATA_AGE_MAX);

@@ -2,6 +2,7 @@
 
 mod cancellation;
 mod metadata;
+mod racks;
 mod sending;
 
 use std::time::Duration;

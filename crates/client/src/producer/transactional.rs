@@ -102,7 +102,9 @@ impl TransactionalProducer {
         config: TransactionalConfig,
     ) -> Result<TransactionalProducer, FatalError> {
         config.check().map_err(FatalError)?;
-        let cluster = Cluster::with_options(client.into());
+        let mut options: ClusterOptions = client.into();
+        options.read_rack(&config.rack).map_err(FatalError)?;
+        let cluster = Cluster::with_options(options);
         config.warnings.iter().for_each(|warning| (cluster.config().warn)(warning));
         let (id, time_limit) = (&config.transactional_id, config.producer.max_block);
         let coordinator = Coordinator::new(&cluster, CoordinatorKind::Transaction, id, time_limit);

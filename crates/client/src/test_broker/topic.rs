@@ -18,12 +18,17 @@ impl State {
         };
         let broker = |(node_id, port): (i32, Option<i32>)| {
             let host = "127.0.0.1".into();
-            Some(metadata_response::MetadataResponseBroker { node_id, host, port: port?, rack: None })
+            let rack = Some(format!("rack-{node_id}").into());
+            Some(metadata_response::MetadataResponseBroker { node_id, host, port: port?, rack })
         };
         let leader_id = if self.second_leads { 2 } else { 1 };
-        let partition = |partition_index| metadata_response::MetadataResponsePartition {
+        let partition = |partition_index: i32| metadata_response::MetadataResponsePartition {
             partition_index,
-            leader_id: if self.lacks_leaders && partition_index > 0 { -1 } else { leader_id },
+            leader_id: match self.leaders.get(partition_index as usize) {
+                Some(leader) => *leader,
+                None if self.lacks_leaders && partition_index > 0 => -1,
+                None => leader_id,
+            },
             leader_epoch: self.leader_epoch,
             isr_nodes: if self.follower_lags { vec![leader_id] } else { vec![1, 2] },
             ..Default::default()

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::config::{RACK, RACK_AWARE};
 use crate::properties::{PropertyReader, resolved};
 use crate::{Acks, ClientKind, Error, ProducerConfig, Properties, check_properties};
 
@@ -25,6 +26,8 @@ pub struct TransactionalConfig {
     /// Warnings of `from_properties` about properties that have no effect. `TransactionalProducer::init` passes them to
     /// `ClientConfig::warn`.
     pub warnings: Vec<String>,
+    /// The properties that override the rack of the `ClusterOptions`.
+    pub(super) rack: Properties,
 }
 
 impl TransactionalConfig {
@@ -35,6 +38,7 @@ impl TransactionalConfig {
             transaction_timeout: Duration::from_secs(60),
             producer: ProducerConfig::default(),
             warnings: Vec::new(),
+            rack: Properties::new(),
         }
     }
 
@@ -47,6 +51,9 @@ impl TransactionalConfig {
         let reader = PropertyReader(&properties);
         reader.text("transactional.id", &mut config.transactional_id);
         reader.duration("transaction.timeout.ms", &mut config.transaction_timeout)?;
+        for key in [RACK, RACK_AWARE] {
+            config.rack.extend(properties.get(key).map(|value| (key.to_owned(), value.clone())));
+        }
         config.check()?;
         Ok(config)
     }
