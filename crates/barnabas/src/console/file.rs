@@ -97,6 +97,12 @@ fn target(name: &str, mut properties: Properties, warnings: &mut Vec<String>) ->
     let registry = TargetRegistry::take(&mut properties)?;
     TargetConnect::take(&mut properties).map_err(anyhow::Error::msg)?;
     properties.retain(|key, _| !SingleSignOn::has_key(key));
+    // The producers and consumers of the REST API use these two.
+    let has_rack = properties.remove("client.rack").is_some_and(|rack| !rack.trim().is_empty());
+    let rack_aware = properties.remove("partitioner.rack.aware");
+    if !has_rack && rack_aware.is_some_and(|flag| flag.trim().eq_ignore_ascii_case("true")) {
+        warnings.push(format!("cluster {name}: partitioner.rack.aware has no effect without client.rack"));
+    }
     let mut found = client::check_properties(&[ClientKind::Admin], &properties)?;
     found.extend(registry.iter().flat_map(|registry| registry.client.warnings()).cloned());
     warnings.extend(found.into_iter().map(|warning| format!("cluster {name}: {warning}")));

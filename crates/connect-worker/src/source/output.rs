@@ -239,7 +239,7 @@ impl<'a> Output<'a> {
             (self.due, self.open_bytes) = (None, 0);
         }
         let topic = &mut self.topics[place.0];
-        topic.on_batch(place.1, batch.size(), &self.cluster);
+        topic.on_batch(place.1, batch.size(), &self.cluster, &self.config);
         self.run.track(&topic.name);
         let (id, bytes, report) = (flight.id, batch.size(), self.report.clone());
         let completion: BatchCompletion = Arc::new(move |outcome| drop(report.send((id, outcome))));

@@ -51,6 +51,7 @@ impl Topic {
             Error::from(error).during(format_args!("Could not write to the topic '{name}'"))
         })?;
         let current = (crate::metrics::now_ms() % i64::from(partitions)) as i32;
+        let current = cluster.next_partition_in_rack(name, current, partitions).unwrap_or(current);
         Ok(Topic {
             name: Arc::clone(name),
             partitions,
@@ -94,8 +95,9 @@ impl Topic {
         self.current
     }
 
-    /// Moves on to the next partition that has a leader, once the current one has had its share.
-    pub fn on_batch(&mut self, partition: i32, bytes: usize, cluster: &Cluster) {
+    /// Moves on to the next partition that has a leader, once the current one has had its share. With
+    /// `partitioner.rack.aware`, it prefers the leaders in the rack.
+    pub fn on_batch(&mut self, partition: i32, bytes: usize, cluster: &Cluster, config: &ProducerConfig) {
         self.batch_bytes = bytes;
         if partition != self.current {
             return;
@@ -108,8 +110,14 @@ impl Topic {
                     .as_ref()
                     .is_none_or(|topic| topic.partition(*number).is_some_and(|one| one.leader.is_some()))
             };
-            let next =
-                (1..=self.partitions).map(|step| (self.current + step) % self.partitions).find(has_leader);
+            let in_rack = match config.partitioning {
+                Partitioning::Default => {
+                    cluster.next_partition_in_rack(&self.name, self.current, self.partitions)
+                }
+                Partitioning::RoundRobin => None,
+            };
+            let mut cycle = (1..=self.partitions).map(|step| (self.current + step) % self.partitions);
+            let next = in_rack.or_else(|| cycle.find(has_leader));
             (self.current, self.current_bytes) = (next.unwrap_or(self.current), 0);
         }
     }

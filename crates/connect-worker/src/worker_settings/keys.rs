@@ -83,12 +83,15 @@ fn warning(name: &str, mode: Mode) -> Option<String> {
         _ if is_for_client(ClientKind::Admin, name) => return None,
         _ => {}
     }
-    for (kind, prefix) in [(ClientKind::Producer, "producer"), (ClientKind::Consumer, "consumer")] {
-        if is_for_client(kind, name) {
-            return Some(format!(
-                "The configuration '{name}' does not apply to connectors. Set '{prefix}.{name}' for them."
-            ));
-        }
+    let kinds =
+        [ClientKind::Producer, ClientKind::Consumer].into_iter().filter(|kind| is_for_client(*kind, name));
+    let prefixed: Vec<String> =
+        kinds.map(|kind| format!("'{}{name}'", crate::clients::prefix(kind))).collect();
+    if !prefixed.is_empty() {
+        let prefixed = prefixed.join(" or ");
+        return Some(format!(
+            "The configuration '{name}' does not apply to connectors. Set {prefixed} for them."
+        ));
     }
     if !name.contains('.') {
         // A secret over several lines turns into such names if a `\` is missing.

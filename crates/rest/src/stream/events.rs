@@ -61,6 +61,7 @@ impl Events {
             offset_reset: OffsetReset::None,
             isolation_level: plan.isolation,
             allow_auto_create_topics: false,
+            client_rack: cluster.options().client_rack.clone(),
             ..Default::default()
         };
         let mut options = config.into();

@@ -51,7 +51,8 @@ pub struct Reader {
 }
 
 impl Reader {
-    pub fn new(cluster: Cluster, options: ConsumerOptions, reads: Reads) -> Reader {
+    pub fn new(cluster: Cluster, mut options: ConsumerOptions, reads: Reads) -> Reader {
+        options.config.client_rack.clone_from(&cluster.options().client_rack);
         let consumer = Consumer::with_options(cluster.clone(), options.clone());
         Reader {
             cluster,

@@ -58,6 +58,13 @@ impl Client {
                     .filter_map(|(key, value)| Some((key.strip_prefix(prefix)?.to_owned(), value.clone()))),
             );
         }
+        // Without a prefix, the rack takes effect in the consumers, so the producer must not warn about it.
+        if self.kind == ClientKind::Producer
+            && !own.contains_key("partitioner.rack.aware")
+            && !all.contains_key("producer.client.rack")
+        {
+            own.remove("client.rack");
+        }
         own.retain(|key, _| !FIXED.contains(&key.as_str()));
         own
     }

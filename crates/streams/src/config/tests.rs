@@ -34,6 +34,9 @@ fn keys_warn_or_are_refused() {
     for (lines, expected) in [
         ("num.stream.threads=2\nproducer.linger.ms=1\ntopic.segment.ms=5\nclient.tag.zone=a", Ok("")),
         ("processing.guarantee=exactly_once_v2\ntransaction.timeout.ms=500\ngroup.protocol=Streams", Ok("")),
+        ("client.rack=a", Ok("")),
+        ("client.rack=a\npartitioner.rack.aware=true", Ok("")),
+        ("producer.client.rack=a", Ok("without partitioner.rack.aware=true")),
         ("num.stream.thread=2", Ok("Did you mean 'num.stream.threads'?")),
         ("producer.lingr.ms=2", Ok("Did you mean 'linger.ms'?")),
         ("default.key.serde=a.B", Ok("the types of a stream choose its serdes")),

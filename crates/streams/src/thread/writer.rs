@@ -7,7 +7,7 @@ use std::time::Duration;
 use client::{
     BatchOutcome, ErrorCode, GroupMetadata, Header, ProducerBatch, ProducerRecord, TopicPartition, boxed,
 };
-use client::{TransactionalConfig, partition_of_key};
+use client::{Cluster, TransactionalConfig, partition_of_key};
 use foldhash::HashMap;
 use streams_topology::{Outlet, Output, Partitions, Response, Task};
 use tokio::sync::{mpsc, oneshot};
@@ -45,6 +45,12 @@ struct Filling {
     /// The partition of records without a key. It changes with each batch.
     sticky: usize,
     counted_at_ms: i64,
+}
+
+/// The partition that takes the records without a key after `current`.
+fn next_sticky(cluster: &Cluster, topic: &str, current: usize, count: usize) -> usize {
+    let in_rack = cluster.next_partition_in_rack(topic, current as i32, count as i32);
+    in_rack.map_or((current + 1) % count, |partition| partition as usize)
 }
 
 /// A record on its way into a batch.
@@ -181,8 +187,9 @@ impl Writer {
             .recv()
             .unwrap_or_else(|_| ended())
             .map_err(|error| Trouble::Commit(Failed::Write, error))?;
+        let sticky = self.shared.sinks.next_partition_in_rack(topic, -1, count).unwrap_or(0) as usize;
         let filling =
-            Filling { batches: (0..count).map(|_| None).collect(), sticky: 0, counted_at_ms: now_ms() };
+            Filling { batches: (0..count).map(|_| None).collect(), sticky, counted_at_ms: now_ms() };
         self.topics.insert(Arc::clone(topic), filling);
         Ok(count)
     }
@@ -215,7 +222,7 @@ impl Writer {
         if let Some(full) = place.take_if(|batch| batch.size() + size > config.batch_bytes.min(bytes_max)) {
             self.pipe.send(of_batch(), full);
             if index == filling.sticky {
-                filling.sticky = (index + 1) % count;
+                filling.sticky = next_sticky(&self.shared.sinks, topic, index, count);
             }
         }
         let batch = place.get_or_insert_with(|| {
@@ -314,7 +321,7 @@ impl Writer {
                 let Some(batch) = place.take() else { continue };
                 self.pipe.send(TopicPartition { topic: Arc::clone(topic), partition }, batch);
             }
-            filling.sticky = (filling.sticky + 1) % filling.batches.len();
+            filling.sticky = next_sticky(&self.shared.sinks, topic, filling.sticky, filling.batches.len());
         }
         let oldest_ms = now_ms().saturating_sub(millis(self.shared.admin.config().metadata_max_age));
         self.topics.retain(|_, filling| filling.counted_at_ms >= oldest_ms);
