@@ -135,6 +135,7 @@ impl Reader {
     ) -> Result<(), ToolExit> {
         ranges.retain(|_, range| !range.is_empty());
         let options = ConsumerOptions::from_properties(&self.properties)?;
+        let reads_leaders = options.config.client_rack.is_empty();
         let mut consumer = Consumer::with_options(connecting::logging_cluster(&self.properties)?, options);
         consumer.assign(ranges.keys().cloned());
         for (partition, range) in &ranges {
@@ -167,9 +168,12 @@ impl Reader {
                 progress_at = Instant::now();
             }
             ranges.retain(|partition, range| {
-                // An open transaction keeps a reader of committed records from reaching the end.
+                // A truncated log ends before the range does. Only a leader can tell, because a follower learns the
+                // high watermark late.
                 let is_done = consumer.position(partition).is_some_and(|position| position >= range.end)
-                    || range.end != i64::MAX && consumer.lag(partition).is_some_and(|lag| lag <= 0);
+                    || reads_leaders
+                        && range.end != i64::MAX
+                        && consumer.lag(partition).is_some_and(|lag| lag <= 0);
                 if is_done {
                     consumer.pause(partition, true);
                 }
