@@ -5,12 +5,13 @@ use anyhow::Result;
 use crate::support::connector_programs::{self, RECIPES};
 use crate::support::{install, shell};
 
-const SCRIPTS: [&str; 12] = [
+const SCRIPTS: [&str; 13] = [
     "bench/balancing/balancing.py",
     "bench/disk_control.py",
     "bench/instructions",
     "bench/mirror/mirror.py",
     "bench/services/services.py",
+    "bench/zones/zones.py",
     "compat/kafka-suite/score.py",
     "compat/python/chaos_operator",
     "compat/python/cluster_mirror.py",
