@@ -43,4 +43,4 @@ pub use producer::{
     decode_snapshot, encode_snapshot,
 };
 pub use removal::Removal;
-pub use segment::AbortedTransaction;
+pub use segment::{AbortedTransaction, TailBudget};

@@ -6,7 +6,7 @@ use platform::Time;
 use protocol::messages::describe_producers_response::ProducerState;
 use protocol::messages::fetch_response::AbortedTransaction;
 use protocol::{ErrorCode, Records, RecordsPart};
-use storage::{AppendContext, AppendError, Log, Marker, ProducerRefusal, ReadError};
+use storage::{AppendContext, AppendError, Log, Marker, ProducerRefusal, ReadError, TailBudget};
 use types::{LeaderEpoch, Offset};
 
 use super::append::Appended;
@@ -81,6 +81,7 @@ pub(crate) type Found = Option<(i64, Offset, i32)>;
 #[derive(Debug)]
 pub(crate) struct ReplicaLog {
     pub stored: Log,
+    tails: TailBudget,
 }
 
 /// A log that can only be read. Reading takes `&mut self` because it may open files.
@@ -116,6 +117,10 @@ impl std::ops::Deref for LogReader<'_> {
 }
 
 impl ReplicaLog {
+    pub fn new(stored: Log, tails: TailBudget) -> ReplicaLog {
+        ReplicaLog { stored, tails }
+    }
+
     pub fn reader(&mut self) -> LogReader<'_> {
         LogReader(&mut self.stored)
     }
@@ -235,7 +240,10 @@ impl ReplicaLog {
         let read = self.stored.read(offset, limit, upper_bound, at_least_one)?;
         if is_for_replica || !read.may_have_empty_batches {
             let size = read.size();
-            let records = read.slice.map_or(Records::Empty, Records::from);
+            let records = match self.stored.recent_bytes(&read, &self.tails) {
+                Some(bytes) => Records::Bytes(bytes.into()),
+                None => read.slice.map_or(Records::Empty, Records::from),
+            };
             return Ok(LogRead { records, size, from: offset, span: size, is_shortened: false });
         }
         let whole = read.size();

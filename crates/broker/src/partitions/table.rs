@@ -3,10 +3,14 @@
 use std::collections::BTreeMap;
 
 use actor::event::DirectoryIndex;
+use storage::TailBudget;
 use types::{TopicIdPartition, Uuid};
 
 use super::open_files::OpenFiles;
 use super::partition::Partition;
+
+/// The memory for the recent batches of all logs. It serves 2,000 partitions with batches of 1 KiB.
+const TAIL_BYTES_MAX: usize = 4 << 20;
 
 /// The index of a partition in its shard's partition table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -27,6 +31,7 @@ pub(crate) struct Partitions {
     /// Partitions that changed in this turn, without duplicates.
     changed: Vec<Slot>,
     pub files: OpenFiles,
+    pub tails: TailBudget,
     /// The partition most recently returned by `at_mut`. It may have opened files since then, so its files have to be
     /// counted again.
     in_use: Option<Slot>,
@@ -36,7 +41,7 @@ pub(crate) struct Partitions {
 
 impl Partitions {
     pub fn new() -> Partitions {
-        Partitions::default()
+        Partitions { tails: TailBudget::new(TAIL_BYTES_MAX), ..Partitions::default() }
     }
 
     pub fn slot(&self, id: &TopicIdPartition) -> Option<Slot> {

@@ -8,7 +8,7 @@ use types::Offset;
 
 use super::Log;
 use crate::error::ReadError;
-use crate::segment::{Scan, Scanned, Window};
+use crate::segment::{Scan, Scanned, TailBudget, Window};
 
 /// The result of a read. The last batch may be incomplete, as in Kafka's responses.
 #[derive(Clone, Debug)]
@@ -91,6 +91,21 @@ impl Log {
             return Ok(Read { slice, base_offset: found.base_offset, may_have_empty_batches });
         }
         Ok(nothing)
+    }
+
+    /// The bytes of the `read` that was just made, if they are in memory. Only the active segment has any, and the
+    /// cleaner never changes that.
+    pub fn recent_bytes(&mut self, read: &Read, budget: &TailBudget) -> Option<Vec<u8>> {
+        let slice = read.slice.as_ref()?;
+        let active = self.active();
+        if read.base_offset < active.base {
+            return None;
+        }
+        let bytes = active.tail.read(slice.position, slice.size as usize);
+        if bytes.is_none() {
+            active.tail.grow(slice.position, active.size.into(), budget);
+        }
+        bytes
     }
 
     /// The size of a read without its incomplete last batch. Returns `None` if the read is empty, or if the end of a

@@ -5,6 +5,7 @@ mod folder;
 mod index;
 mod scan;
 mod state;
+mod tail;
 mod time_index;
 mod transaction_index;
 
@@ -12,6 +13,7 @@ pub(crate) use folder::Folder;
 pub(crate) use index::OffsetIndex;
 pub(crate) use scan::{OLD_FORMAT, Scan, Scanned, Window, rewrite};
 pub(crate) use state::{CloseResult, Segment};
+pub use tail::TailBudget;
 pub(crate) use time_index::TimeIndex;
 pub use transaction_index::AbortedTransaction;
 pub(crate) use transaction_index::TransactionIndex;

@@ -11,6 +11,7 @@ use types::Offset;
 
 use super::folder::Folder;
 use super::scan::{Scan, Scanned, Window};
+use super::tail::Tail;
 use super::{OffsetIndex, TimeIndex, TransactionIndex};
 use crate::error::{AtPath, Error, ReadError, Result, had_resources};
 use crate::names::LOG;
@@ -64,6 +65,7 @@ pub(crate) struct Segment {
     pub(crate) transaction_index: TransactionIndex,
     /// Whether a batch has no records. `None` if the segment was found on the disk, and no such batch was seen since.
     pub(crate) has_empty_batches: Option<bool>,
+    pub(crate) tail: Tail,
     log: Option<Arc<dyn File>>,
     /// The segment's largest timestamp; `None` until it has been read from the time index.
     max_timestamp: Option<TimestampOffset>,
@@ -110,6 +112,7 @@ impl Segment {
             time_index: TimeIndex::unread(base),
             transaction_index: TransactionIndex::default(),
             has_empty_batches: None,
+            tail: Tail::default(),
             log: None,
             max_timestamp: None,
             first_timestamp: None,
@@ -160,6 +163,8 @@ impl Segment {
     /// Writes at the end of the segment. The caller then calls `add_batch` for each batch.
     pub(crate) fn write(&mut self, folder: &Folder, buffers: &mut [IoSlice<'_>]) -> Result<()> {
         let position = self.size.into();
+        // The write consumes `buffers`. If it fails, the tail has bytes beyond the end, as after a truncation.
+        self.tail.on_write(position, buffers);
         let written = self.file(folder)?.write_at(buffers, position);
         if written.is_err() {
             self.surplus = true;
@@ -553,6 +558,7 @@ impl Segment {
 
     /// Closes the files, unless they were used since the last call. Index entries in memory stay there.
     pub(crate) fn close_if_idle(&mut self) -> CloseResult {
+        self.tail.release_if_idle();
         // Keep the file open while a slice of it is being sent or a sync is running, because dropping this handle would
         // not free the descriptor.
         let is_shared = self.log.as_ref().is_some_and(|log| Arc::strong_count(log) > 1);
@@ -591,6 +597,7 @@ impl Segment {
 
     pub(crate) fn close(&mut self) {
         self.log = None;
+        self.tail.release();
         self.offset_index.0.close();
         self.time_index.entries.close();
         self.recent.shrink_to_fit();

@@ -17,7 +17,7 @@ use types::{LeaderEpoch, TopicIdPartition, Uuid};
 use super::directories::FoundLog;
 use super::{LogDirectories, Logs};
 use crate::cluster::Cluster;
-use crate::partitions::{FutureLog, Partitions, ReplicaLog, Stage, uncache_old_records, write_back_copy};
+use crate::partitions::{FutureLog, Partitions, Stage, uncache_old_records, write_back_copy};
 use crate::runtime::Turn;
 
 /// How many bytes a move between log directories copies at a time. Kept small because the shard also serves clients.
@@ -476,9 +476,9 @@ impl LogDirectories<'_> {
         future.log.on_high_watermark(partition.replica.high_watermark());
         let log_name = future.log.partition().clone();
         let from = std::mem::replace(&mut partition.directory, to);
-        let old = std::mem::replace(&mut partition.log, ReplicaLog { stored: future.log });
+        let old = std::mem::replace(&mut partition.log.stored, future.log);
         let (name, delay_ms) = (partition.name(), partition.config.file_delete_delay_ms);
-        self.delete_log_later(turn, old.stored, from, delay_ms);
+        self.delete_log_later(turn, old, from, delay_ms);
         let directories = self.logs.directories.clone();
         // The renames are synced before the copy's records count as flushed. Otherwise a power loss could bring back the
         // old log, without the records that only the copy has synced.

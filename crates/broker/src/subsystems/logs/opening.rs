@@ -114,7 +114,7 @@ impl LogDirectories<'_> {
                     id,
                     topic: protocol::Str::from(name),
                     directory: index,
-                    log: ReplicaLog { stored: log },
+                    log: ReplicaLog::new(log, self.partitions.tails.clone()),
                     config,
                     replica,
                 });
