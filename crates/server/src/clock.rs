@@ -1,6 +1,7 @@
 //! The clock of the process. Each turn reads it once and passes the time on as `Time`. The wall clock can only be
 //! shifted in a binary that is built with the feature `test-clock`; a released binary does not contain that code.
 
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
 use platform::Time;
@@ -29,6 +30,27 @@ impl Clock {
 pub fn thread_time_ns() -> u64 {
     let time = rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime);
     time.tv_sec as u64 * 1_000_000_000 + time.tv_nsec as u64
+}
+
+/// Lets other threads read the processor time of the thread that runs an actor.
+#[derive(Clone, Debug, Default)]
+pub struct ThreadClock(Arc<Mutex<Option<libc::clockid_t>>>);
+
+impl ThreadClock {
+    pub fn follow_this_thread(&self) {
+        let mut id = 0;
+        // SAFETY: the calling thread exists, and `id` is writable.
+        let code = unsafe { libc::pthread_getcpuclockid(libc::pthread_self(), &raw mut id) };
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = (code == 0).then_some(id);
+    }
+
+    pub fn read(&self) -> Option<(i64, i64)> {
+        let id = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let mut time = std::mem::MaybeUninit::<libc::timespec>::zeroed();
+        // SAFETY: `time` is writable, and valid when zeroed. The clock of a thread that has ended gives an error.
+        let (code, time) = unsafe { (libc::clock_gettime(id, time.as_mut_ptr()), time.assume_init()) };
+        (code == 0).then_some((time.tv_sec, time.tv_nsec))
+    }
 }
 
 /// Shifts the wall clock in tests. `BARNABAS_TEST_CLOCK` names a file that holds the shift in milliseconds.

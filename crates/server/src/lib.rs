@@ -44,6 +44,7 @@ pub mod recover_quorum;
 mod remote_store;
 mod request_memory;
 mod sasl_listeners;
+mod scheduler;
 pub mod services;
 mod slab;
 pub mod start_check;

@@ -108,17 +108,16 @@ where
     transport.watch_files();
     let spawner =
         Spawner { clock, settings, file_system, mailboxes: mailboxes.clone(), notices: notices.clone() };
-    let mut threads = Vec::new();
+    let mut reactors = Vec::new();
     for (index, (shard, mail)) in shards.into_iter().zip(shard_mailboxes).enumerate() {
         let id = ActorId::Shard(actor::event::ShardId(index as u16));
-        threads.push(spawner.spawn(format!("shard-{index}"), id, (shard, Vec::new()), mail)?);
+        reactors.push(spawner.reactor(&format!("shard-{index}"), id, (shard, Vec::new()), mail)?);
     }
-    threads.push(spawner.spawn(
-        "quorum".to_owned(),
-        ActorId::Quorum,
-        (quorum, quorum_effects),
-        (quorum_sender, quorum_receiver),
-    )?);
+    let quorum_mailbox = (quorum_sender, quorum_receiver);
+    let quorum = spawner.reactor("quorum", ActorId::Quorum, (quorum, quorum_effects), quorum_mailbox)?;
+    let mut thread_clocks: Vec<_> = reactors.iter().map(|reactor| reactor.thread_clock.clone()).collect();
+    thread_clocks.push(quorum.thread_clock.clone());
+    let threads = vec![spawner.spawn_shards(reactors)?, spawner.spawn("quorum", || quorum.run())?];
     logins.publish(&mailboxes);
     for acceptor in &controller_listeners {
         acceptor.listen()?;
@@ -135,7 +134,7 @@ where
     }
     let scrape_collector = ScrapeCollector::default();
     let supervisor = Supervisor {
-        watcher: Watcher::new(&mailboxes, &threads, clock, timeouts),
+        watcher: Watcher::new(&mailboxes, thread_clocks, clock, timeouts),
         mailboxes,
         inbox,
         ready,
@@ -161,13 +160,13 @@ struct Spawner {
 }
 
 impl Spawner {
-    fn spawn<A: Actor + Send + 'static>(
+    fn reactor<A: Actor>(
         &self,
-        name: String,
+        name: &str,
         id: ActorId,
         (actor, effects): (A, Vec<Effect>),
         (own, mailbox): (Sender<Mail>, Receiver<Mail>),
-    ) -> io::Result<JoinHandle<()>> {
+    ) -> io::Result<Reactor<A>> {
         let options = ReactorOptions {
             actor,
             effects,
@@ -175,16 +174,34 @@ impl Spawner {
             clock: self.clock,
             settings: self.settings.clone(),
             file_system: Arc::clone(&self.file_system),
-            disk: Disk::start(&name)?,
+            disk: Disk::start(name)?,
             own,
             mailbox,
             mailboxes: self.mailboxes.clone(),
             notices: self.notices.clone(),
         };
+        Reactor::new(options)
+    }
+
+    fn spawn_shards<A: Actor + Send + 'static>(
+        &self,
+        mut reactors: Vec<Reactor<A>>,
+    ) -> io::Result<JoinHandle<()>> {
+        if reactors.len() == 1 {
+            return self.spawn("shard-0", move || reactors.remove(0).run());
+        }
+        let cores = thread::available_parallelism().map_or(usize::MAX, usize::from);
+        self.spawn("shard-scheduler", move || crate::scheduler::run(reactors, cores))
+    }
+
+    fn spawn(
+        &self,
+        name: &'static str,
+        run: impl FnOnce() -> io::Result<()> + Send + 'static,
+    ) -> io::Result<JoinHandle<()>> {
         let notices = self.notices.clone();
-        let reactor = Reactor::new(options)?;
-        thread::Builder::new().name(name.clone()).spawn(move || {
-            if let Err(error) = reactor.run() {
+        thread::Builder::new().name(name.to_owned()).spawn(move || {
+            if let Err(error) = run() {
                 let _ = notices.send(Notice::Fatal(format!("{name}: {error}")));
             }
         })

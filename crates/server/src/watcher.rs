@@ -4,16 +4,15 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::os::unix::thread::JoinHandleExt;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, mpsc};
-use std::thread::{self, JoinHandle};
+use std::thread;
 use std::time::Duration;
 
 use actor::event::{ActorId, Event, Watch};
 
 use crate::client_sockets;
-use crate::clock::Clock;
+use crate::clock::{Clock, ThreadClock};
 use crate::mailboxes::Mailboxes;
 use crate::reactor::Mail;
 
@@ -40,13 +39,12 @@ impl Watcher {
     /// `threads` are those of `mailboxes.actors()`.
     pub fn new(
         mailboxes: &Mailboxes,
-        threads: &[JoinHandle<()>],
+        threads: Vec<ThreadClock>,
         clock: Clock,
         timeouts: Timeouts,
     ) -> Watcher {
         let (orders, inbox) = mpsc::channel();
-        let watched =
-            mailboxes.actors().zip(threads).map(|(id, thread)| Watched::new(id, ThreadClock::of(thread)));
+        let watched = mailboxes.actors().zip(threads).map(|(id, thread)| Watched::new(id, thread));
         let thread = WatcherThread {
             inbox,
             mailboxes: mailboxes.clone(),
@@ -70,27 +68,6 @@ impl Watcher {
 
     pub fn add_client_port(&self, port: u16) {
         let _ = self.orders.send(Order::ClientPort(port));
-    }
-}
-
-/// The processor time of another thread.
-#[derive(Clone, Copy, Debug)]
-struct ThreadClock(Option<libc::clockid_t>);
-
-impl ThreadClock {
-    fn of(thread: &JoinHandle<()>) -> ThreadClock {
-        let mut id = 0;
-        // SAFETY: the thread cannot have been joined or detached while its handle is borrowed, and `id` is writable.
-        let code =
-            unsafe { libc::pthread_getcpuclockid(thread.as_pthread_t() as libc::pthread_t, &raw mut id) };
-        ThreadClock((code == 0).then_some(id))
-    }
-
-    fn read(self) -> Option<(i64, i64)> {
-        let mut time = std::mem::MaybeUninit::<libc::timespec>::zeroed();
-        // SAFETY: `time` is writable, and valid when zeroed. The clock of a thread that has ended gives an error.
-        let (code, time) = unsafe { (libc::clock_gettime(self.0?, time.as_mut_ptr()), time.assume_init()) };
-        (code == 0).then_some((time.tv_sec, time.tv_nsec))
     }
 }
 
@@ -231,15 +208,17 @@ mod tests {
     fn delays(spins: bool) -> (u64, u64) {
         let stop = Arc::new(AtomicBool::new(false));
         let stops = Arc::clone(&stop);
+        let clock = ThreadClock::default();
+        let followed = clock.clone();
         let thread = thread::spawn(move || {
+            followed.follow_this_thread();
             while !stops.load(Ordering::SeqCst) {
                 if !spins {
                     thread::park();
                 }
             }
         });
-        let clock = ThreadClock::of(&thread);
-        let mut watched = Watched::new(ActorId::Quorum, clock);
+        let mut watched = Watched::new(ActorId::Quorum, clock.clone());
         watched.asked_us = Some(1);
         let mut rounds = 0;
         while rounds < 5 || (!spins && watched.blocked_ms < 1000) {

@@ -187,7 +187,14 @@ impl<A: Actor> Reactor<A> {
         let Some(sender) = self.mailboxes.of(to) else { return };
         let is_urgent = message.is_urgent();
         sender.queue(Mail::Event(Event::Message { from: self.id, message }));
-        if is_urgent && !self.to_wake.contains(&to) {
+        if !is_urgent {
+            return;
+        }
+        if let (Some(count), ActorId::Shard(own), ActorId::Shard(other)) = (self.thread_count, self.id, to)
+            && usize::from(own.0.abs_diff(other.0)).is_multiple_of(count)
+        {
+            self.receivers_on_this_thread.push(other.0.into());
+        } else if !self.to_wake.contains(&to) {
             self.to_wake.push(to);
         }
     }

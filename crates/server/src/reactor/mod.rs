@@ -1,4 +1,4 @@
-//! The event loop of one thread with one actor. Each turn waits for events, passes them to the actor, and carries
+//! The event loop of one actor. Each turn waits for events, passes them to the actor, and carries
 //! out the effects that it returns.
 //!
 //! The steps of a turn: wait in epoll → pass frames and messages to `step` → call `end_of_turn` → carry out the effects
@@ -14,7 +14,7 @@ mod memory_tests;
 mod moving;
 mod sockets;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod throttling;
 mod timers;
 #[cfg(test)]
@@ -35,7 +35,7 @@ use rustix::event::epoll::{self, CreateFlags, EventFlags};
 
 use crate::acceptor::Acceptor;
 use crate::address_quotas::AddressQuotas;
-use crate::clock::Clock;
+use crate::clock::{Clock, ThreadClock};
 use crate::connection::TcpConnection;
 use crate::connections::Connections;
 use crate::dial::Dials;
@@ -173,7 +173,12 @@ pub struct Reactor<A> {
     pub mailbox: Receiver<Mail>,
     pub mailboxes: Mailboxes,
     pub notices: std::sync::mpsc::Sender<Notice>,
+    /// The processor time of the thread that runs the actor, for the watcher.
+    pub thread_clock: ThreadClock,
     epoll: OwnedFd,
+    /// Set while the thread runs other shards too: those whose ids differ from this one's by a multiple of it.
+    thread_count: Option<usize>,
+    last_turn_end_us: u64,
     connections: Connections,
     dials: Dials,
     secure_dials: BTreeMap<ConnectionId, dialing::SecureDial>,
@@ -187,6 +192,7 @@ pub struct Reactor<A> {
     dirty: Vec<ConnectionId>,
     /// The actors for which this thread has queued messages without waking them.
     to_wake: Vec<ActorId>,
+    receivers_on_this_thread: Vec<usize>,
     wake_at_us: Option<u64>,
     next_sweep_us: u64,
     scratch: Vec<u8>,
@@ -219,6 +225,7 @@ const LISTENERS: u64 = u64::MAX - (1 << 16);
 const SCRATCH: usize = 64 << 10;
 /// The maximum number of mailbox messages handled per turn, so that they cannot starve the sockets.
 const MAIL_PER_TURN: usize = 4096;
+pub const EVENTS_PER_TURN: usize = 1024;
 
 /// Everything that a new `Reactor` needs.
 pub struct ReactorOptions<A> {
@@ -264,7 +271,10 @@ impl<A: Actor> Reactor<A> {
             mailbox,
             mailboxes,
             notices,
+            thread_clock: ThreadClock::default(),
             epoll,
+            thread_count: None,
+            last_turn_end_us: clock.now().monotonic_us,
             connections: Connections::default(),
             dials: Dials::default(),
             secure_dials: BTreeMap::new(),
@@ -274,7 +284,9 @@ impl<A: Actor> Reactor<A> {
             has_deferred_work: false,
             dirty: Vec::new(),
             to_wake: Vec::new(),
-            wake_at_us: None,
+            receivers_on_this_thread: Vec::new(),
+            // The first tick starts the actor.
+            wake_at_us: Some(0),
             next_sweep_us: 0,
             scratch: vec![0; SCRATCH],
             traffic: Traffic::default(),
@@ -292,43 +304,64 @@ impl<A: Actor> Reactor<A> {
         })
     }
 
-    /// Runs until the actor has stopped.
+    /// Runs until the actor has stopped, on a thread of its own.
     pub fn run(mut self) -> io::Result<()> {
-        let mut events = Vec::with_capacity(1024);
-        // Schedule an immediate tick to start the actor.
-        self.wake_at_us = Some(0);
+        self.move_to_this_thread(None);
+        let mut events = Vec::with_capacity(EVENTS_PER_TURN);
         while !self.stopped {
-            events.clear();
-            let before_us = self.clock.now().monotonic_us;
-            let timeout = match self.mailbox.prepare_to_sleep() {
-                true => self.timeout(before_us),
-                false => Some(Timespec::default()),
-            };
-            match epoll::wait(&self.epoll, rustix::buffer::spare_capacity(&mut events), timeout.as_ref()) {
-                Ok(_) | Err(rustix::io::Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
-            }
-            let now = self.clock.now();
-            self.traffic.idle_us += now.monotonic_us.saturating_sub(before_us);
-            self.mailbox.on_awake();
-            self.on_mail(now);
-            for event in &events {
-                self.on_event(now, event.data.u64(), event.flags);
-            }
-            if !self.buffered_input.is_empty() {
-                self.read_buffered_input(now);
-            }
-            self.on_time(now);
-            self.actor.end_of_turn(now, &mut self.effects);
-            self.has_deferred_work = false;
-            while !self.effects.is_empty() || !self.dirty.is_empty() {
-                self.run_effects(now);
-                // If a socket write fails during this flush, the actor is notified and may emit more effects.
-                self.flush(now);
-            }
-            self.report_held();
+            self.wait(&mut events)?;
+            self.turn(self.clock.now(), &mut events);
         }
         Ok(())
+    }
+
+    pub fn move_to_this_thread(&mut self, thread_count: Option<usize>) {
+        self.thread_clock.follow_this_thread();
+        self.thread_count = thread_count;
+    }
+
+    pub fn has_stopped(&self) -> bool {
+        self.stopped
+    }
+
+    pub fn epoll(&self) -> &OwnedFd {
+        &self.epoll
+    }
+
+    /// Sleeps until a turn is due.
+    pub fn wait(&self, events: &mut Vec<epoll::Event>) -> io::Result<()> {
+        let timeout_us = self.prepare_to_sleep().map(|due_us| due_us.saturating_sub(self.last_turn_end_us));
+        wait_for_events(&self.epoll, events, timeout_us)
+    }
+
+    /// Returns the time at which the turn has ended.
+    pub fn turn(&mut self, now: Time, events: &mut Vec<epoll::Event>) -> Time {
+        self.traffic.idle_us += now.monotonic_us.saturating_sub(self.last_turn_end_us);
+        self.mailbox.on_awake();
+        self.on_mail(now);
+        for event in events.drain(..) {
+            self.on_event(now, event.data.u64(), event.flags);
+        }
+        if !self.buffered_input.is_empty() {
+            self.read_buffered_input(now);
+        }
+        self.on_time(now);
+        self.actor.end_of_turn(now, &mut self.effects);
+        self.has_deferred_work = false;
+        while !self.effects.is_empty() || !self.dirty.is_empty() {
+            self.run_effects(now);
+            // If a socket write fails during this flush, the actor is notified and may emit more effects.
+            self.flush(now);
+        }
+        self.report_held();
+        let end = self.clock.now();
+        self.last_turn_end_us = end.monotonic_us;
+        end
+    }
+
+    /// The shards of this thread that have got messages. The caller must give each a turn.
+    pub fn take_receivers_on_this_thread(&mut self) -> impl Iterator<Item = usize> {
+        self.receivers_on_this_thread.drain(..)
     }
 
     fn step(&mut self, now: Time, event: Event) {
@@ -336,19 +369,18 @@ impl<A: Actor> Reactor<A> {
         self.actor.step(now, event, &mut self.effects);
     }
 
-    fn timeout(&self, now_us: u64) -> Option<Timespec> {
+    /// Returns the time of the next turn, unless an event comes first.
+    pub fn prepare_to_sleep(&self) -> Option<u64> {
         // Effects cause events too: a response lets the next frame in, and a failed write closes its connection.
-        if self.has_deferred_work || !self.buffered_input.is_empty() {
-            return Some(Timespec::default());
+        if self.has_deferred_work || !self.buffered_input.is_empty() || !self.mailbox.prepare_to_sleep() {
+            return Some(0);
         }
         let sweep = (!self.connections.is_empty()).then_some(self.next_sweep_us);
-        let starved = self.starved.next_recheck(now_us);
+        let starved = self.starved.next_recheck(self.last_turn_end_us);
         let log_limits = [&self.actor_log_limiter, &self.network_log_limiter, &self.refusal_log_limiter]
             .map(LogLimiter::next_due_us);
         let wanted = [self.wake_at_us, sweep, starved, self.resume_accepting_us, self.throttling.due_us];
-        let next = wanted.into_iter().chain(log_limits).flatten().min()?;
-        let wait_us = next.saturating_sub(now_us);
-        Some(Timespec { tv_sec: (wait_us / 1_000_000) as i64, tv_nsec: (wait_us % 1_000_000 * 1000) as _ })
+        wanted.into_iter().chain(log_limits).flatten().min()
     }
 
     fn on_event(&mut self, now: Time, token: u64, flags: EventFlags) {
@@ -396,6 +428,20 @@ impl<A: Actor> Reactor<A> {
                 }
             }
         }
+    }
+}
+
+/// Fills the spare capacity of `events`.
+pub fn wait_for_events(
+    epoll: &OwnedFd,
+    events: &mut Vec<epoll::Event>,
+    timeout_us: Option<u64>,
+) -> io::Result<()> {
+    let timeout = timeout_us
+        .map(|us| Timespec { tv_sec: (us / 1_000_000) as i64, tv_nsec: (us % 1_000_000 * 1000) as _ });
+    match epoll::wait(epoll, rustix::buffer::spare_capacity(events), timeout.as_ref()) {
+        Ok(_) | Err(rustix::io::Errno::INTR) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 
