@@ -1,7 +1,7 @@
 //! Defines `Call`, a request that is waiting for its response, and encodes the response frame.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use protocol::{ApiKey, Chunk, EncodeError, Request, Response, ResponseHeader, Writer};
+use protocol::{ApiKey, Chunk, EncodeError, Records, Request, Response, ResponseHeader, Writer};
 
 use crate::connection::Sequence;
 use crate::event::ConnectionId;
@@ -31,7 +31,7 @@ pub enum NextCall {
 
 /// Encodes the whole frame of a response, with its size prefix.
 pub fn encode(call: &Call, response: &Response) -> Result<Vec<Chunk>, EncodeError> {
-    let mut writer = Writer::with_capacity(256);
+    let mut writer = Writer::with_capacity(256 + expected_size(response));
     writer.i32(0);
     ResponseHeader { correlation_id: call.correlation_id }.encode(
         &mut writer,
@@ -46,6 +46,19 @@ pub fn encode(call: &Call, response: &Response) -> Result<Vec<Chunk>, EncodeErro
         *first = with_size(std::mem::take(first), size);
     }
     Ok(chunks)
+}
+
+/// The writer copies small records, and would copy them again each time that its buffer grows.
+fn expected_size(response: &Response) -> usize {
+    const FIELDS_BYTES: usize = 40;
+    const COPIED_BYTES_MAX: usize = 4096;
+    let Response::Fetch(fetch) = response else { return 0 };
+    let partitions = fetch.responses.iter().flat_map(|topic| &topic.partitions);
+    let sizes = partitions.map(|partition| match &partition.records {
+        Records::Bytes(bytes) if bytes.len() < COPIED_BYTES_MAX => FIELDS_BYTES + bytes.len(),
+        _ => FIELDS_BYTES,
+    });
+    sizes.sum()
 }
 
 /// Overwrites the first four bytes with the frame size. The buffer is not shared yet, so it is modified in place

@@ -1,6 +1,8 @@
 //! The types with which one shard reads partitions on behalf of another shard's fetch: the requested partitions and
 //! their results.
 
+use std::cmp::Ordering;
+
 use protocol::messages::fetch_response::{
     AbortedTransaction, EpochEndOffset, LeaderIdAndEpoch, PartitionData,
 };
@@ -8,10 +10,38 @@ use protocol::{ErrorCode, Records, Str};
 use types::{LeaderEpoch, NodeId, Offset, TopicIdPartition, Uuid};
 
 /// A topic as the request identifies it: by id from version 13 on, by name before. The other field is empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, Default, Eq)]
 pub struct TopicKey {
     pub id: Uuid,
     pub name: Str,
+}
+
+impl TopicKey {
+    #[inline]
+    pub fn compare(&self, id: Uuid, name: &Str) -> Ordering {
+        // Empty names point to no memory, and comparing them sends glibc's `memcmp` down a slow path of AVX-512.
+        self.id.cmp(&id).then_with(|| if id.is_zero() { self.name.cmp(name) } else { Ordering::Equal })
+    }
+}
+
+impl Ord for TopicKey {
+    #[inline]
+    fn cmp(&self, other: &TopicKey) -> Ordering {
+        self.compare(other.id, &other.name)
+    }
+}
+
+impl PartialOrd for TopicKey {
+    fn partial_cmp(&self, other: &TopicKey) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
+impl PartialEq for TopicKey {
+    #[inline]
+    fn eq(&self, other: &TopicKey) -> bool {
+        self.cmp(other).is_eq()
+    }
 }
 
 /// The parameters of a fetch for one partition.

@@ -20,8 +20,8 @@ use super::fetching::limit::keep_within_limit;
 use super::fetching::read::{ServedElsewhere, count_read};
 use super::fetching::sessions::{Answered, FetchKind, SessionRequest};
 use super::{Broker, replica_fetch, session_fetch};
-use crate::cluster::{Endpoint, deleted_meanwhile};
-use crate::partitions::{ReadBudget, SessionKey, Watcher};
+use crate::cluster::{Cluster, Endpoint, deleted_meanwhile};
+use crate::partitions::{Partitions, ReadBudget, SessionKey, Watcher};
 use crate::runtime::{Answer, NEVER, Origin, Turn};
 
 /// A partition and the shard that owns it, or the reason why this node cannot read it.
@@ -196,13 +196,17 @@ pub(super) fn locate(
     conditions: &FetchConditions,
     item: &PartitionFetch,
 ) -> Location {
+    let location = resolve(&broker.cluster, &broker.partitions, item);
+    authorize(broker, call, conditions, item, &location).and(location)
+}
+
+pub(super) fn resolve(cluster: &Cluster, partitions: &Partitions, item: &PartitionFetch) -> Location {
     let id = TopicIdPartition { topic_id: item.topic.id, partition: item.partition };
     // This shard's own partitions are cheaper to find than those of the metadata image.
-    let location = match broker.partitions.slot(&id) {
-        Some(_) => Ok((id, broker.cluster.shard)),
-        None => broker.cluster.resolve(&item.topic, item.partition),
-    };
-    authorize(broker, call, conditions, item, &location).and(location)
+    match partitions.slot(&id) {
+        Some(_) => Ok((id, cluster.shard)),
+        None => cluster.resolve(&item.topic, item.partition),
+    }
 }
 
 pub(super) fn authorize(
@@ -480,6 +484,13 @@ impl FetchWait {
         }
     }
 
+    pub(super) fn reserve(&mut self, partitions: usize) {
+        self.items.reserve(partitions);
+        self.locations.reserve(partitions);
+        self.outcomes.reserve(partitions);
+        self.watched_from.reserve(partitions);
+    }
+
     pub(super) fn store(&mut self, index: usize, outcome: PartitionFetchResult) {
         // The client may have lost its permission for the partition while another shard was reading.
         if self.locations[index].is_err() {
@@ -579,7 +590,7 @@ impl FetchWait {
             leaders.extend(outcome.leader.map(|(node, _)| node));
             let data = outcome.into_data(item.partition, self.conditions.read_committed);
             match response.responses.last_mut() {
-                Some(last) if last.topic == item.topic.name && last.topic_id == item.topic.id => {
+                Some(last) if item.topic.compare(last.topic_id, &last.topic).is_eq() => {
                     last.partitions.push(data);
                 }
                 _ => response.responses.push(FetchableTopicResponse {

@@ -11,9 +11,9 @@ use actor::event::{ConnectionId, ShardId};
 use actor::fetch_part::{FetchConditions, PartitionFetch, PartitionFetchResult, ReplicaFetchPart, TopicKey};
 use actor::message::{Message, Part, PartReply, WorkId};
 use protocol::messages::fetch_request::FetchRequest;
-use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse, PartitionData};
+use protocol::messages::fetch_response::{FetchResponse, FetchableTopicResponse};
 use protocol::{ErrorCode, Response};
-use types::{TopicIdPartition, Uuid};
+use types::TopicIdPartition;
 
 use super::{Broker, fetch};
 use crate::cluster::shard_of;
@@ -47,8 +47,10 @@ pub(crate) struct ReplicaWait {
     session: i32,
     conditions: FetchConditions,
     min_bytes: u64,
-    /// The per-partition results received from the shards so far.
-    outcomes: BTreeMap<TopicIdPartition, PartitionFetchResult>,
+    /// The per-partition results received from the shards so far, and the index of each. They are too large to be moved
+    /// around in a map.
+    outcomes: Vec<PartitionFetchResult>,
+    indexes: BTreeMap<TopicIdPartition, usize>,
     /// The number of shard replies that this fetch still expects.
     missing: usize,
     /// True if the fetch must stop waiting and respond, even with fewer than `min_bytes`.
@@ -106,7 +108,8 @@ pub(crate) fn handle(
         session,
         min_bytes: request.min_bytes.min(conditions.max_bytes).max(0) as u64,
         conditions,
-        outcomes: BTreeMap::new(),
+        outcomes: Vec::new(),
+        indexes: BTreeMap::new(),
         missing: 0,
         expired: request.max_wait_ms <= 0,
     };
@@ -180,22 +183,23 @@ fn parts_of(
         }
     }
     let named = fetch::items_of(request).map(|item| (id_of(&item), item));
-    let wanted: Vec<_> = std::mem::take(&mut session.unresolved).into_iter().chain(named).collect();
-    for (id, item) in wanted {
+    let count: usize = request.topics.iter().map(|topic| topic.partitions.len()).sum();
+    for (id, item) in std::mem::take(&mut session.unresolved).into_iter().chain(named) {
         session.partitions.insert(id);
-        match broker.cluster.resolve(&item.topic, id.partition) {
+        match fetch::resolve(&broker.cluster, &broker.partitions, &item) {
             Ok((_, owner)) => {
                 if session.owners.insert(owner) {
                     new_owners.insert(owner);
                 }
-                items.entry(owner).or_default().push((id, item));
+                let capacity = count / session.owners.len();
+                items.entry(owner).or_insert_with(|| Vec::with_capacity(capacity)).push((id, item));
             }
             Err(error) => {
                 let mut outcome = PartitionFetchResult::failed(error);
                 if error == ErrorCode::NotLeaderOrFollower {
                     outcome.leader = broker.cluster.leader_by_key(&item.topic, id.partition);
                 }
-                wait.outcomes.insert(id, outcome);
+                wait.store(id, outcome);
                 session.unresolved.insert(id, item);
             }
         }
@@ -249,7 +253,10 @@ pub(crate) fn on_outcomes(
     is_reply: bool,
 ) -> bool {
     let Some(wait) = broker.requests.replica_fetches.get_mut(id) else { return true };
-    wait.outcomes.extend(outcomes);
+    wait.outcomes.reserve(outcomes.len());
+    for (partition, outcome) in outcomes {
+        wait.store(partition, outcome);
+    }
     if is_reply {
         wait.missing = wait.missing.saturating_sub(1);
     }
@@ -321,7 +328,7 @@ fn complete(broker: &mut Broker, turn: &mut Turn, id: WorkId) -> bool {
         return false;
     }
     let Some(wait) = broker.requests.replica_fetches.take(id) else { return true };
-    let ReplicaWait { call, session, outcomes, .. } = wait;
+    let ReplicaWait { call, session, mut outcomes, indexes, .. } = wait;
     let mut session_id = session;
     match broker.requests.replica_fetch_sessions.get_mut(&session) {
         // Close the session if it has no partitions left.
@@ -334,29 +341,35 @@ fn complete(broker: &mut Broker, turn: &mut Turn, id: WorkId) -> bool {
         None => session_id = 0,
     }
     let mut response = FetchResponse { session_id, ..Default::default() };
-    for (id, outcome) in outcomes {
-        turn.metrics.replication_bytes_out += outcome.size;
-        push(&mut response.responses, id.topic_id, outcome.into_data(id.partition, false));
+    let indexes = Vec::from_iter(indexes);
+    for of_topic in indexes.chunk_by(|(first, _), (second, _)| first.topic_id == second.topic_id) {
+        let mut partitions = Vec::with_capacity(of_topic.len());
+        for (id, index) in of_topic {
+            let outcome =
+                std::mem::replace(&mut outcomes[*index], PartitionFetchResult::failed(ErrorCode::None));
+            turn.metrics.replication_bytes_out += outcome.size;
+            partitions.push(outcome.into_data(id.partition, false));
+        }
+        let topic_id = of_topic[0].0.topic_id;
+        response.responses.push(FetchableTopicResponse { topic_id, partitions, ..Default::default() });
     }
     broker.answer(turn, call, Answer::Response(Response::Fetch(response)));
     true
 }
 
-fn push(topics: &mut Vec<FetchableTopicResponse>, topic_id: Uuid, data: PartitionData) {
-    match topics.last_mut().filter(|last| last.topic_id == topic_id) {
-        Some(last) => last.partitions.push(data),
-        None => topics.push(FetchableTopicResponse {
-            topic_id,
-            partitions: vec![data],
-            ..FetchableTopicResponse::default()
-        }),
-    }
-}
-
 impl ReplicaWait {
+    /// Replaces an earlier result of the same partition.
+    fn store(&mut self, id: TopicIdPartition, outcome: PartitionFetchResult) {
+        let index = *self.indexes.entry(id).or_insert(self.outcomes.len());
+        match self.outcomes.get_mut(index) {
+            Some(earlier) => *earlier = outcome,
+            None => self.outcomes.push(outcome),
+        }
+    }
+
     fn is_satisfied(&self) -> bool {
-        let bytes: u64 = self.outcomes.values().map(|outcome| outcome.size).sum();
-        bytes >= self.min_bytes || self.outcomes.values().any(PartitionFetchResult::is_urgent)
+        let bytes: u64 = self.outcomes.iter().map(|outcome| outcome.size).sum();
+        bytes >= self.min_bytes || self.outcomes.iter().any(PartitionFetchResult::is_urgent)
     }
 
     /// Builds a `ReplicaFetchPart` that makes a shard reread its partitions of the session, without changing the

@@ -34,6 +34,7 @@ pub(crate) fn on_changes(
     // A fetch that only awaits other shards starts no more reads. Busy shards could otherwise delay it without end.
     let is_complete = wait.is_complete();
     let mut due = Vec::new();
+    wait.reserve(changes.len());
     for change in changes {
         let index = match broker.requests.sessions.progress(session, &change.item) {
             Some(Progress::InFetch(index)) => index as usize,

@@ -138,7 +138,8 @@ impl Partitions {
     }
 
     pub fn take_changed(&mut self) -> Vec<Slot> {
-        let changed = std::mem::take(&mut self.changed);
+        // A copy keeps the capacity for the next turn.
+        let changed = Vec::from_iter(self.changed.drain(..));
         for slot in &changed {
             if let Some(partition) = self.at_mut(*slot) {
                 partition.changed = false;

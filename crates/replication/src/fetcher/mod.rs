@@ -219,7 +219,21 @@ impl Fetcher {
     /// exception is a partition that the leader has fenced: it keeps waiting unless the new position has a newer leader
     /// epoch.
     pub fn set(&mut self, id: TopicIdPartition, topic: &Str, position: Position) {
+        let first = match position {
+            Position { has_uncertain_records: true, .. } => NextRequest::LeaderEnd,
+            Position { asks_for_uploaded: true, .. } => NextRequest::UploadedStart { is_required: false },
+            _ => NextRequest::Records,
+        };
         match self.partitions.get_mut(&id) {
+            // The common case, after each result of a fetch.
+            Some(followed)
+                if followed.is_fetched() && first == NextRequest::Records && followed.failures == 0 =>
+            {
+                if std::mem::replace(&mut followed.position, position) != position {
+                    self.changed.insert(id);
+                }
+                return;
+            }
             Some(followed) => {
                 let stays_fenced =
                     followed.wait == Wait::Fenced && followed.position.leader_epoch >= position.leader_epoch;
@@ -250,11 +264,6 @@ impl Fetcher {
                 );
             }
         }
-        let first = match position {
-            Position { has_uncertain_records: true, .. } => NextRequest::LeaderEnd,
-            Position { asks_for_uploaded: true, .. } => NextRequest::UploadedStart { is_required: false },
-            _ => NextRequest::Records,
-        };
         self.set_next_request(id, first);
     }
 

@@ -32,6 +32,7 @@ impl Fetcher {
         self.session.on_answered(response.session_id);
         let mut deliveries = Vec::new();
         for topic in response.responses {
+            deliveries.reserve(topic.partitions.len());
             for data in topic.partitions {
                 let id = TopicIdPartition { topic_id: topic.topic_id, partition: data.partition_index };
                 deliveries.extend(self.on_partition(now_us, id, data));
@@ -42,8 +43,9 @@ impl Fetcher {
 
     fn on_partition(&mut self, now_us: u64, id: TopicIdPartition, data: PartitionData) -> Option<Delivery> {
         let followed = self.partitions.get_mut(&id)?;
-        let asked = self.session.sent.get(&id)?;
         let known = followed.position;
+        // `changed` is nearly always empty here, which spares the search in `sent`.
+        let asked = if self.changed.contains(&id) { self.session.sent.get(&id)? } else { &known };
         // Ignore this result if the partition has started waiting or has changed its position since the request was
         // sent. The next fetch of the partition uses the new position.
         if !followed.is_fetched()

@@ -3,9 +3,9 @@
 //! and reads only the partitions that may have changed since, so idle partitions cost nothing. For the sessions
 //! of consumers, see `sessions`.
 //!
-//! Invariant: `ready` contains every partition that has something to report. It also contains the partitions of the
-//! last response. If the follower's next fetch does not mention such a partition, its fetch offset is unchanged, and
-//! the partition is read again at that offset.
+//! Invariant: `ready` contains every partition that has something to report. It also contains those for which the last
+//! response had more than a high watermark. If the follower's next fetch does not mention such a partition, its fetch
+//! offset is unchanged, and the partition is read again at that offset.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -109,14 +109,20 @@ impl Broker {
             self.replication.on_session_fetch(NodeId(conditions.replica_id), turn.now.monotonic_us);
         }
         for (id, item) in items {
-            match session.entries.get_mut(&id) {
-                Some(entry) => entry.item = item,
-                None => {
-                    let entry = Entry { item, high_watermark: -1, log_start_offset: -1, is_ready: false };
-                    session.entries.insert(id, entry);
+            let was_ready = match session.entries.get_mut(&id) {
+                Some(entry) => {
+                    entry.item = item;
+                    std::mem::replace(&mut entry.is_ready, true)
                 }
+                None => {
+                    let entry = Entry { item, high_watermark: -1, log_start_offset: -1, is_ready: true };
+                    session.entries.insert(id, entry);
+                    false
+                }
+            };
+            if !was_ready {
+                session.ready.push_back(id);
             }
-            session.make_ready(id);
         }
         let outcomes = self.read_ready(turn, key, &conditions, is_new);
         if let Some(session) = self.requests.replica_sessions.get_mut(&key) {
@@ -135,23 +141,26 @@ impl Broker {
         is_full: bool,
     ) -> Vec<(TopicIdPartition, PartitionFetchResult)> {
         let Some(mut session) = self.requests.replica_sessions.remove(&key) else { return Vec::new() };
-        let (mut unread, mut answered) = (VecDeque::new(), VecDeque::new());
-        let mut outcomes = Vec::new();
+        let mut answered = Vec::new();
+        let mut outcomes = Vec::with_capacity(session.ready.len());
         let mut budget = ReadBudget::new(conditions.max_bytes);
-        for id in std::mem::take(&mut session.ready) {
+        for _ in 0..session.ready.len() {
+            let Some(id) = session.ready.pop_front() else { break };
             let Some(entry) = session.entries.get_mut(&id) else { continue };
             let mut outcome = self.read_partition(turn, &id, &entry.item, conditions, &mut budget);
             let has_more = subscribe(&mut self.partitions, key, &id, entry.item.fetch_offset);
             let is_answered = entry.must_answer(&mut outcome, is_full);
-            match (has_more && outcome.size == 0 && !outcome.error.is_error(), is_answered) {
-                (true, _) => unread.push_back(id),
-                (false, true) => answered.push_back(id),
+            // A new high watermark alone is never repeated, so it needs no further read.
+            let may_repeat = is_answered && (is_full || outcome.size > 0 || outcome.is_urgent());
+            match (has_more && outcome.size == 0 && !outcome.error.is_error(), may_repeat) {
+                (true, _) => session.ready.push_back(id),
+                (false, true) => answered.push(id),
                 // Only the first read of a fetch records the follower's progress.
                 (false, false)
                     if !conditions.is_first_read
                         && has_stale_progress(turn, &self.partitions, &id, &entry.item, conditions) =>
                 {
-                    unread.push_back(id);
+                    session.ready.push_back(id);
                 }
                 (false, false) => entry.is_ready = false,
             }
@@ -159,8 +168,7 @@ impl Broker {
                 outcomes.push((id, outcome));
             }
         }
-        unread.append(&mut answered);
-        session.ready = unread;
+        session.ready.extend(answered);
         self.requests.replica_sessions.insert(key, session);
         outcomes
     }

@@ -1,6 +1,8 @@
 //! Produce requests that wait for the in-sync replicas or for the disk. Each partition queues its waiting
 //! requests by offset, so only the first one has to be checked.
 
+use std::collections::VecDeque;
+
 use actor::message::{PartReply, PartitionPlace, WorkId};
 use protocol::ErrorCode;
 use protocol::messages::produce_response::PartitionProduceResponse;
@@ -16,8 +18,8 @@ pub(crate) struct ProduceWait {
     origin: Origin,
     results: Vec<(PartitionPlace, PartitionProduceResponse)>,
     /// The partitions that are not acknowledged yet. Each has its position in the request and, for an error response,
-    /// its partition index.
-    open: Vec<(PartitionPlace, i32)>,
+    /// its partition index. They are sorted.
+    open: VecDeque<(PartitionPlace, i32)>,
 }
 
 impl Requests {
@@ -41,8 +43,9 @@ impl Requests {
             partition
                 .add_waiter(pending.need, Waiter { required: pending.required, id, place: pending.place });
         }
+        open.sort_unstable();
         let deadline = turn.after_ms(i64::from(timeout_ms.max(0)));
-        self.produces.insert(id, deadline, ProduceWait { origin, results, open });
+        self.produces.insert(id, deadline, ProduceWait { origin, results, open: open.into() });
     }
 }
 
@@ -58,7 +61,7 @@ impl Broker {
     }
 
     pub(crate) fn on_produce_expired(&mut self, turn: &mut Turn, id: WorkId, mut wait: ProduceWait) {
-        while let Some(&(place, _)) = wait.open.last() {
+        while let Some(&(place, _)) = wait.open.back() {
             wait.close(place, ErrorCode::RequestTimedOut);
         }
         self.requests.produces.insert(id, NEVER, wait);
@@ -82,13 +85,9 @@ impl Broker {
 }
 
 impl ProduceWait {
-    fn index_of(&self, place: PartitionPlace) -> i32 {
-        self.open.iter().find(|(open, _)| *open == place).map_or(-1, |(_, index)| *index)
-    }
-
     fn close(&mut self, place: PartitionPlace, error: ErrorCode) {
-        let index = self.index_of(place);
-        self.open.retain(|(open, _)| *open != place);
+        let found = self.open.binary_search_by_key(&place, |(open, _)| *open);
+        let index = found.ok().and_then(|at| self.open.remove(at)).map_or(-1, |(_, index)| index);
         if error == ErrorCode::None {
             return;
         }
