@@ -60,19 +60,24 @@ pub fn format_epochs(epochs: &[(LeaderEpoch, Offset)]) -> String {
     format_checkpoint(epochs.len(), epochs.iter().map(|(epoch, start)| format!("{epoch} {start}\n")))
 }
 
-/// Replaces a leader epoch checkpoint and returns the new file. The caller must sync the file and its directory.
+/// Replaces a leader epoch checkpoint. The caller must have the returned files synced, and then the directory.
+///
+/// The old file is among them, so that the thread that syncs is the last to close it. Otherwise the rename would free
+/// its block, which can wait for the disk.
 pub(crate) fn replace_epochs(
     file_system: &dyn FileSystem,
     path: &Path,
     epochs: &[(LeaderEpoch, Offset)],
-) -> Result<Arc<dyn File>> {
+) -> Result<Vec<Arc<dyn File>>> {
     let text = format_epochs(epochs);
     let temporary = path.with_extension("tmp");
     let written = file_system.open(&temporary, OpenMode::CreateOrOpen).and_then(|file| {
         file.set_size(0)?;
         file.write_at(&mut [IoSlice::new(text.as_bytes())], 0)?;
+        // It may be missing, and the rename also works without a free descriptor.
+        let old = file_system.open(path, OpenMode::ReadWrite).ok();
         file_system.rename(&temporary, path)?;
-        Ok(file)
+        Ok(std::iter::once(file).chain(old).collect())
     });
     written.at_path(|| path.to_owned())
 }

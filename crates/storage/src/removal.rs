@@ -37,13 +37,17 @@ pub(crate) fn remove_directory(
 /// Frees only the files that the thread refuses. It keeps room for large files, which would block the caller longest.
 fn remove_each(file_system: &dyn FileSystem, directory: &Path) -> io::Result<()> {
     for entry in file_system.read_directory(directory)?.iter().filter(|entry| !entry.is_directory) {
-        let path = directory.join(&entry.name);
-        match file_system.discard_file(&path) {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => file_system.remove_file(&path)?,
-            discarded => discarded?,
-        }
+        remove_at_once(file_system, &directory.join(&entry.name))?;
     }
     file_system.remove_directory_all(directory)
+}
+
+/// For a removal that cannot be postponed.
+pub(crate) fn remove_at_once(file_system: &dyn FileSystem, path: &Path) -> io::Result<()> {
+    match file_system.discard_file(path) {
+        Err(error) if error.kind() == ErrorKind::WouldBlock => file_system.remove_file(path),
+        discarded => discarded,
+    }
 }
 
 fn finish(

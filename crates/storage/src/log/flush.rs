@@ -232,6 +232,20 @@ impl Log {
         }
     }
 
+    /// Lets this copy replace `original` without another flush, if its flush up to `to` has synced all that `original`
+    /// has. Later records then count as unflushed, because a power loss can bring `original` back until the renames are
+    /// synced. Returns false, and changes nothing, if the copy needs a flush.
+    pub fn inherit_flushed_offset(&mut self, original: &Log, to: FlushedTo) -> bool {
+        let is_enough = to.truncation_count == self.truncation_count
+            && !self.is_flush_incomplete
+            && original.first_uncertain_offset.is_none()
+            && (self.recovery_point..=self.flushed_offset).contains(&original.flushed_offset);
+        if is_enough {
+            self.flushed_offset = original.flushed_offset;
+        }
+        is_enough
+    }
+
     /// True if `to` comes from a flush plan of this log.
     pub fn has_planned(&self, to: FlushedTo) -> bool {
         to.log == self.id
@@ -272,9 +286,9 @@ impl Log {
         let was_never_written = self.end_offset == Offset::ZERO && self.truncation_count == 0;
         if self.epochs.is_dirty() && !was_never_written && !self.lacks_remote_epochs {
             let path = self.folder.path.join(LEADER_EPOCH);
-            let file = checkpoint::replace_epochs(&*self.folder.file_system, &path, self.epochs.entries())?;
+            let files = checkpoint::replace_epochs(&*self.folder.file_system, &path, self.epochs.entries())?;
             self.epochs.set_clean();
-            self.unsynced_files.push(file);
+            self.unsynced_files.extend(files);
             self.folder.names_unsynced.set(true);
         }
         Ok(())

@@ -82,13 +82,13 @@ impl Log {
         let (kept, inner): (Vec<_>, Vec<_>) =
             self.snapshots.drain(..).partition(|offset| Some(*offset) == newest || is_base(offset));
         self.snapshots = kept;
-        inner.into_iter().try_for_each(|offset| folder.remove(offset, SNAPSHOT))
+        inner.into_iter().try_for_each(|offset| folder.discard(offset, SNAPSHOT))
     }
 
     pub(super) fn remove_snapshots(&mut self, gone: impl Fn(Offset) -> bool) -> Result<()> {
         let (removed, kept): (Vec<_>, Vec<_>) = self.snapshots.drain(..).partition(|offset| gone(*offset));
         self.snapshots = kept;
-        removed.into_iter().try_for_each(|offset| self.folder.remove(offset, SNAPSHOT))
+        removed.into_iter().try_for_each(|offset| self.folder.discard(offset, SNAPSHOT))
     }
 
     /// Called when the cleaner removes markers below `end`. A replay from an earlier snapshot would never end a

@@ -80,7 +80,7 @@ pub(super) fn rename(folder: &Folder, base: Offset, suffix: &str, from: &str, to
 }
 
 fn remove_segments(folder: &Folder, mut bases: impl Iterator<Item = Offset>) -> Result<()> {
-    bases.try_for_each(|base| SEGMENT_FILES.into_iter().try_for_each(|suffix| folder.remove(base, suffix)))
+    bases.try_for_each(|base| SEGMENT_FILES.into_iter().try_for_each(|suffix| folder.discard(base, suffix)))
 }
 
 /// Finishes deletions and swaps that a shutdown has interrupted. `names` lists the files in the log's directory.

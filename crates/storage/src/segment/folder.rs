@@ -10,6 +10,7 @@ use types::Offset;
 
 use crate::error::{AtPath, Result, is_out_of_files};
 use crate::names;
+use crate::removal;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Folder {
@@ -72,9 +73,12 @@ impl Folder {
     /// Removes the file if it exists.
     pub(crate) fn remove(&self, base: Offset, suffix: &str) -> Result<()> {
         let path = self.file_path(base, suffix);
-        match self.file_system.remove_file(&path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            removed => removed.at_path(|| path),
-        }
+        removal::unless_missing(self.file_system.remove_file(&path), &path)
+    }
+
+    /// As `remove`, but another thread frees the space, unless that thread is behind.
+    pub(crate) fn discard(&self, base: Offset, suffix: &str) -> Result<()> {
+        let path = self.file_path(base, suffix);
+        removal::unless_missing(removal::remove_at_once(&*self.file_system, &path), &path)
     }
 }

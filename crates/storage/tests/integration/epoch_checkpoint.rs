@@ -1,10 +1,10 @@
-//! When a new log start offset is written to the leader epoch checkpoint.
+//! When and how the leader epoch checkpoint is replaced.
 
 use std::sync::Arc;
 
 use platform::{FileSystem, MemoryFileSystem};
 use storage::{LEADER_EPOCH, Log, LogConfig, Retention, parse_epochs};
-use types::Offset;
+use types::{LeaderEpoch, Offset};
 
 use crate::support::*;
 
@@ -97,4 +97,16 @@ fn an_emptied_tiered_log_keeps_its_start_after_a_crash() {
     // The checkpoint of start offsets still has 0, so only the epoch checkpoint tells of the deletion.
     let (recovered, _) = reopen(&system, &tiered(), log.recovery_point(), false);
     assert_eq!(recovered.start_offset(), end);
+}
+
+#[test]
+fn the_flush_plan_closes_the_replaced_checkpoint() {
+    let system = system();
+    let mut log = retained(&system, &local());
+    let open_before = system.open_files();
+    log.begin_epoch(LeaderEpoch(99));
+    let plan = log.flush_plan(0).unwrap();
+    assert_eq!(system.open_files(), open_before + 2);
+    drop(plan);
+    assert_eq!(system.open_files(), open_before);
 }
