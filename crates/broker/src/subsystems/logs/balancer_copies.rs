@@ -13,6 +13,10 @@ use crate::cluster::shard_of;
 use crate::partitions::Stage;
 use crate::runtime::Turn;
 
+/// Copies that are behind their rate run at most this many times as fast. New records share the fetch responses with
+/// them, and would wait behind every megabyte of a burst.
+const PEAK_RATE_FACTOR: u64 = 2;
+
 #[derive(Default)]
 struct Transfer {
     /// The target, if the replica stays on this broker.
@@ -25,13 +29,15 @@ pub(crate) struct BalancerCopies {
     copies: BTreeMap<TopicIdPartition, Transfer>,
     throttle: Throttle,
     rate: u64,
+    /// When the peak rate allows the next fetch or chunk.
+    paced_until_us: u64,
 }
 
 impl BalancerCopies {
     pub fn new() -> BalancerCopies {
         // Two seconds make up for a fetch that the leader has held, and allow no long burst.
         let throttle = Throttle::new(2, 1);
-        BalancerCopies { copies: BTreeMap::new(), throttle, rate: replication::UNLIMITED }
+        BalancerCopies { copies: BTreeMap::new(), throttle, rate: replication::UNLIMITED, paced_until_us: 0 }
     }
 
     /// Counts the offsets `copied` of a log that ends at `end`. Returns until when the copy has to pause.
@@ -55,8 +61,10 @@ impl BalancerCopies {
         if bytes == 0 || copied.end >= end {
             return None;
         }
-        copy.paused_until_us = self.throttle.exceeded_until(now_us)?;
-        Some(copy.paused_until_us)
+        let duration_us = bytes.saturating_mul(1_000_000) / self.rate.max(1) / PEAK_RATE_FACTOR;
+        self.paced_until_us = self.paced_until_us.saturating_add(duration_us).max(now_us);
+        copy.paused_until_us = self.throttle.exceeded_until(now_us).unwrap_or(0).max(self.paced_until_us);
+        self.paused_until(id, now_us)
     }
 
     pub fn paused_until(&self, id: &TopicIdPartition, now_us: u64) -> Option<u64> {
@@ -77,6 +85,9 @@ impl LogDirectories<'_> {
         let rate = rate.map_or(replication::UNLIMITED, |rate| rate.div_ceil(shards.len().max(1) as u64));
         let is_faster = rate > std::mem::replace(&mut self.logs.balancer.rate, rate);
         self.logs.balancer.throttle.set_rate(rate);
+        if is_faster {
+            self.logs.balancer.paced_until_us = 0;
+        }
         for (id, mut copy) in std::mem::take(&mut self.logs.balancer.copies) {
             let continues = wanted.get(&id) == Some(&copy.directory);
             if (is_faster || !continues) && std::mem::take(&mut copy.paused_until_us) > turn.now.monotonic_us
@@ -168,5 +179,23 @@ impl LogDirectories<'_> {
         end: Offset,
     ) -> Option<u64> {
         self.logs.balancer.charge(id, bytes, copied, end, turn.now.monotonic_us)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn copies_that_share_a_response_continue_one_after_another() {
+        let mut balancer = BalancerCopies { rate: 50_000_000, ..BalancerCopies::new() };
+        balancer.throttle.set_rate(balancer.rate);
+        let mut pauses = Vec::new();
+        for partition in 0..3 {
+            let id = TopicIdPartition { topic_id: Uuid::ZERO, partition };
+            balancer.copies.insert(id, Transfer::default());
+            pauses.push(balancer.charge(&id, 1_000_000, Offset(0)..Offset(10), Offset(1000), 1_000_000));
+        }
+        assert_eq!(pauses, [None, Some(1_010_000), Some(1_020_000)]);
     }
 }
