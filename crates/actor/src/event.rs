@@ -289,6 +289,11 @@ pub enum Effect {
         cleaning: Box<Cleaning>,
         bytes: u64,
     },
+    /// Read this range into the page cache, on a worker that does no flushes. `Event::DiskDone` follows, without an error.
+    Prefetch {
+        token: DiskToken,
+        slice: FileSlice,
+    },
     /// Start writing this range to the disk, and drop what is written from the page cache. It is only advice.
     Uncache(FileSlice),
     /// Start writing this range to the disk, and keep it cached. It is only advice.

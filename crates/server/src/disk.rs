@@ -2,11 +2,12 @@
 //! cache. The threads that serve clients never wait for a disk. Writes and syncs of one actor run in order on one
 //! thread.
 
+use std::fs;
 use std::io;
 use std::num::NonZeroU64;
 use std::os::fd::BorrowedFd;
 use std::path::PathBuf;
-use std::sync::{Arc, mpsc};
+use std::sync::{Arc, LazyLock, mpsc};
 use std::thread;
 
 use actor::event::{ConnectionId, DirectoryIndex, DiskFailure, DiskToken, Event};
@@ -26,6 +27,10 @@ const CLEANER_STACK: usize = 2 << 20;
 /// How much higher the nice value of the cleaner's thread is than that of the other threads, so that requests take
 /// priority when the processor is busy.
 const CLEANER_NICENESS: i32 = 10;
+/// The same for the thread that reads. A busy shard leaves it a quarter of its processor, because followers wait for it.
+const READER_NICENESS: i32 = 5;
+/// How much is loaded after a range. The shard looks for the reader's next batch there.
+const LOOKAHEAD_BYTES: u64 = 64 << 10;
 
 /// Identifies a disk job and its log directory. The job's result is sent to the mailbox `to`.
 pub struct JobContext {
@@ -53,6 +58,7 @@ enum Job {
     Sync { context: JobContext, files: Vec<Arc<dyn File>>, directories: Vec<PathBuf> },
     Write { context: JobContext, path: PathBuf, content: Bytes },
     Warm { slice: FileSlice, connection: ConnectionId, to: Sender<Mail> },
+    Prefetch { slice: FileSlice, token: DiskToken, to: Sender<Mail> },
     Clean { cleaning: Box<Cleaning>, bytes: u64, to: Sender<Mail> },
     Uncache(FileSlice),
     WriteBack(FileSlice),
@@ -74,7 +80,7 @@ impl Disk {
     pub fn start(name: &str) -> io::Result<Disk> {
         Ok(Disk {
             writes: start_thread(format!("{name}-sync"), STACK, 0)?,
-            reads: start_thread(format!("{name}-read"), STACK, 0)?,
+            reads: start_thread(format!("{name}-read"), STACK, READER_NICENESS)?,
             cleaner: None,
             name: name.to_owned(),
         })
@@ -113,6 +119,10 @@ impl Disk {
 
     pub fn write_back(&self, slice: FileSlice) {
         submit(&self.writes, Job::WriteBack(slice));
+    }
+
+    pub fn prefetch(&self, slice: FileSlice, token: DiskToken, to: Sender<Mail>) {
+        submit(&self.reads, Job::Prefetch { slice, token, to });
     }
 
     pub fn warm(&self, slice: FileSlice, connection: ConnectionId, to: Sender<Mail>) {
@@ -161,8 +171,13 @@ fn run_job(job: Job) {
             to.send(Mail::Event(Event::Planned(planning)));
         }
         Job::Warm { slice, connection, to } => {
+            let before = blocks_read();
             warm(&slice);
-            to.send(Mail::Warmed(connection));
+            to.send(Mail::Warmed { id: connection, has_read_disk: blocks_read() != before });
+        }
+        Job::Prefetch { slice, token, to } => {
+            warm(&slice);
+            to.send(Mail::Event(Event::DiskDone { token, result: Ok(()) }));
         }
     }
 }
@@ -186,9 +201,19 @@ fn write_back(slice: &FileSlice) {
 /// Reads the range into the page cache. An error is ignored here: it occurs again when the range is sent, and is
 /// handled there.
 fn warm(slice: &FileSlice) {
-    let mut buffer = [0u8; 64 << 10];
-    let end = slice.position + slice.size;
+    // Sending to this device waits for the pages without copying them.
+    static NULL: LazyLock<io::Result<fs::File>> =
+        LazyLock::new(|| fs::File::options().write(true).open("/dev/null"));
+    let end = slice.position + slice.size + LOOKAHEAD_BYTES;
     let mut position = slice.position;
+    if let (Ok(null), Some(file)) = (&*NULL, slice.file.raw_fd()) {
+        // SAFETY: the slice keeps its file open
+        let file = unsafe { BorrowedFd::borrow_raw(file) };
+        let count = (end - position) as usize;
+        // The loop reads whatever this call leaves.
+        let _ = rustix::fs::sendfile(null, file, Some(&mut position), count);
+    }
+    let mut buffer = [0u8; 64 << 10];
     while position < end {
         let wanted = (end - position).min(buffer.len() as u64) as usize;
         match slice.file.read_at(&mut buffer[..wanted], position) {
@@ -196,4 +221,13 @@ fn warm(slice: &FileSlice) {
             Ok(count) => position += count as u64,
         }
     }
+}
+
+/// How many blocks the calling thread has requested from disks. It stays 0 if the kernel does not count them.
+fn blocks_read() -> libc::c_long {
+    // SAFETY: all fields are numbers
+    let mut usage: libc::rusage = unsafe { std::mem::zeroed() };
+    // SAFETY: the call only writes `usage`
+    unsafe { libc::getrusage(libc::RUSAGE_THREAD, &raw mut usage) };
+    usage.ru_inblock
 }

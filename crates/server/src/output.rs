@@ -16,10 +16,17 @@ use crate::transport::{TlsSession, with_buffer};
 
 /// The largest number of buffers for one `writev`.
 const BUFFERS_MAX: usize = 64;
-/// The maximum number of bytes per `sendfile` call, so that one client cannot monopolize the thread.
+/// The maximum number of bytes per `sendfile` call. A flush ends when it has sent as many, so that one client cannot
+/// monopolize the thread.
 const SENDFILE_MAX: u64 = 1 << 20;
-/// How many bytes from memory one flush sends. Copying megabytes at once would delay the thread's other clients.
+/// How many bytes one flush copies, encrypts, or sends to a reader of cold data. Megabytes at once would delay the
+/// thread's other clients.
 const FLUSH_BYTES_MAX: usize = 256 << 10;
+/// A smaller range is rarely cached only in part, and is not worth the way to a disk thread unless it is cold.
+const LARGE_RANGE_BYTES: u64 = 256 << 10;
+/// A connection counts as a reader of cold data until this many pieces in a row were cached. One read of the disk can
+/// bring in several.
+const CACHED_PIECES_MIN: u8 = 16;
 
 #[derive(Debug, PartialEq, Eq)]
 pub enum FlushStatus {
@@ -27,7 +34,7 @@ pub enum FlushStatus {
     Done,
     /// The socket's send buffer is full, or the connection has had its share. It continues when epoll reports space.
     Full,
-    /// The next file range to send is not in the page cache. A disk thread must load it first.
+    /// The next file range to send may not be in the page cache. A disk thread must load it first.
     Cold,
 }
 
@@ -39,6 +46,11 @@ pub struct Output {
     /// True once a disk thread has loaded the file range at the front of the queue, so that it is sent without another
     /// page cache check.
     is_warmed: bool,
+    /// How much of the piece that a disk thread has loaded is still to be sent.
+    warmed_bytes: u64,
+    /// How many more large pieces go to a disk thread without a check. Even a read of cached pages can start the
+    /// kernel's readahead, which allocates pages and submits requests on the thread that reads.
+    pieces_to_warm: u8,
 }
 
 impl Output {
@@ -70,29 +82,41 @@ impl Output {
         }
     }
 
-    pub fn on_warmed(&mut self) {
+    pub fn on_warmed(&mut self, has_read_disk: bool) {
         self.is_warmed = true;
+        self.warmed_bytes = self.cold_piece().map_or(0, |piece| piece.size);
+        self.pieces_to_warm =
+            if has_read_disk { CACHED_PIECES_MIN } else { self.pieces_to_warm.saturating_sub(1) };
+    }
+
+    fn is_likely_cold(&self, slice: &FileSlice) -> bool {
+        self.pieces_to_warm > 0 && self.warmed_bytes == 0 && slice.size >= LARGE_RANGE_BYTES
     }
 
     /// Sends as much as the socket accepts. After any error the connection must be closed. A file that turns out to be
     /// shorter than its queued range is such an error too.
     pub fn flush(&mut self, socket: BorrowedFd<'_>) -> io::Result<FlushStatus> {
         let mut budget = FLUSH_BYTES_MAX;
+        let piece_max = if self.pieces_to_warm > 0 { FLUSH_BYTES_MAX as u64 } else { SENDFILE_MAX };
+        let mut file_budget = piece_max;
         loop {
             let sent = match self.chunks.front() {
                 None => return Ok(FlushStatus::Done),
                 Some(Chunk::Bytes(_)) => budget > 0 && self.send_bytes(socket, &mut budget)?,
+                Some(Chunk::File(slice)) if self.is_likely_cold(slice) => return Ok(FlushStatus::Cold),
+                Some(Chunk::File(_)) if file_budget == 0 => false,
                 Some(Chunk::File(slice)) => {
-                    let slice = slice.clone();
-                    match slice.file.raw_fd() {
+                    let piece = FileSlice { size: slice.size.min(piece_max), ..slice.clone() };
+                    match piece.file.raw_fd() {
                         Some(file) => {
-                            if !self.is_warmed && is_cold(file, &slice) {
+                            if !self.is_warmed && is_cold(file, &piece) {
                                 return Ok(FlushStatus::Cold);
                             }
-                            self.send_file(socket, file, slice)?
+                            file_budget = file_budget.saturating_sub(piece.size);
+                            self.send_file(socket, file, &piece)?
                         }
                         None => {
-                            self.read_into_memory(&slice)?;
+                            self.read_into_memory(&piece)?;
                             true
                         }
                     }
@@ -106,19 +130,21 @@ impl Output {
 
     /// Like `flush`, for a connection with TLS. It encrypts a piece only when the one before is sent.
     pub fn flush_encrypted(&mut self, socket: &TcpStream, tls: &mut TlsSession) -> io::Result<FlushStatus> {
-        let queued_before = self.queued_bytes;
+        let mut encrypted = 0;
         with_buffer(|buffer| {
             while tls.send(socket)? {
                 if self.chunks.is_empty() {
                     return Ok(FlushStatus::Done);
                 }
-                if queued_before - self.queued_bytes >= FLUSH_BYTES_MAX {
+                if encrypted >= FLUSH_BYTES_MAX {
                     break;
                 }
-                match self.take(buffer)? {
-                    0 => return Ok(FlushStatus::Cold),
-                    count => tls.encrypt(&buffer[..count])?,
+                let count = self.take(buffer)?;
+                if count == 0 {
+                    return Ok(FlushStatus::Cold);
                 }
+                tls.encrypt(&buffer[..count])?;
+                encrypted += count;
             }
             Ok(FlushStatus::Full)
         })
@@ -128,7 +154,7 @@ impl Output {
     /// number of bytes.
     fn take(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let mut filled = 0;
-        while let (Some(chunk), free_space @ [_, ..]) = (self.chunks.front_mut(), &mut buffer[filled..]) {
+        while let (Some(chunk), free_space @ [_, ..]) = (self.chunks.front(), &mut buffer[filled..]) {
             match chunk {
                 Chunk::Bytes(bytes) => {
                     let count = bytes.len().min(free_space.len());
@@ -136,14 +162,10 @@ impl Output {
                     self.consume(count);
                     filled += count;
                 }
+                Chunk::File(slice) if self.is_likely_cold(slice) => break,
                 Chunk::File(slice) => {
-                    let may_wait = std::mem::take(&mut self.is_warmed);
-                    let Some(count) = read_start(slice, free_space, may_wait)? else { break };
-                    slice.position += count as u64;
-                    slice.size -= count as u64;
-                    if slice.size == 0 {
-                        self.chunks.pop_front();
-                    }
+                    let Some(count) = read_start(slice, free_space, self.is_warmed)? else { break };
+                    self.consume_file(count as u64);
                     filled += count;
                 }
             }
@@ -196,28 +218,32 @@ impl Output {
         }
     }
 
-    fn send_file(&mut self, socket: BorrowedFd<'_>, file: RawFd, mut slice: FileSlice) -> io::Result<bool> {
+    /// Removes the first `count` bytes of the file range at the front of the queue.
+    fn consume_file(&mut self, count: u64) {
+        self.is_warmed = false;
+        self.warmed_bytes = self.warmed_bytes.saturating_sub(count);
+        let Some(Chunk::File(slice)) = self.chunks.front_mut() else { return };
+        slice.position += count;
+        slice.size -= count;
+        if slice.size == 0 {
+            self.chunks.pop_front();
+        }
+    }
+
+    fn send_file(&mut self, socket: BorrowedFd<'_>, file: RawFd, piece: &FileSlice) -> io::Result<bool> {
         // SAFETY: the slice keeps its file open
         let file = unsafe { BorrowedFd::borrow_raw(file) };
-        let count = slice.size.min(SENDFILE_MAX) as usize;
-        let mut position = slice.position;
-        match sendfile(socket, file, &mut position, count) {
+        let mut position = piece.position;
+        match sendfile(socket, file, &mut position, piece.size as usize) {
             Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(sent) => {
-                self.is_warmed = false;
-                slice.position += sent as u64;
-                slice.size -= sent as u64;
-                if slice.size == 0 {
-                    self.chunks.pop_front();
-                } else if let Some(front) = self.chunks.front_mut() {
-                    *front = Chunk::File(slice);
-                }
+                self.consume_file(sent as u64);
                 Ok(true)
             }
             Err(Errno::AGAIN) => Ok(false),
             Err(Errno::INTR) => Ok(true),
             Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
-                self.read_into_memory(&slice)?;
+                self.read_into_memory(piece)?;
                 Ok(true)
             }
             Err(error) => Err(error.into()),
@@ -226,16 +252,11 @@ impl Output {
 
     /// Reads the next piece of the first queued file range into memory, and queues these bytes in its place. The
     /// remainder stays queued as a file range.
-    fn read_into_memory(&mut self, slice: &FileSlice) -> io::Result<()> {
-        let piece = FileSlice { size: slice.size.min(SENDFILE_MAX), ..slice.clone() };
+    fn read_into_memory(&mut self, piece: &FileSlice) -> io::Result<()> {
         let bytes = Bytes::from(piece.read()?);
-        self.is_warmed = false;
+        self.consume_file(piece.size);
         self.queued_bytes += bytes.len();
-        self.chunks[0] = Chunk::Bytes(bytes);
-        if piece.size < slice.size {
-            let (position, size) = (slice.position + piece.size, slice.size - piece.size);
-            self.chunks.insert(1, Chunk::File(FileSlice { position, size, ..piece }));
-        }
+        self.chunks.push_front(Chunk::Bytes(bytes));
         Ok(())
     }
 }
@@ -273,16 +294,19 @@ fn read_start(slice: &FileSlice, buffer: &mut [u8], may_wait: bool) -> io::Resul
     }
 }
 
-/// Whether the part of `slice` that the next `sendfile` would send is missing from the page cache. Tests this with a
-/// non-blocking read of that part's last byte (`preadv2` with `RWF_NOWAIT`).
-fn is_cold(file: RawFd, slice: &FileSlice) -> bool {
+/// Whether `piece` is missing from the page cache. Tests this with non-blocking reads of single bytes (`preadv2` with
+/// `RWF_NOWAIT`).
+fn is_cold(file: RawFd, piece: &FileSlice) -> bool {
     // SAFETY: the slice keeps its file open
     let file = unsafe { BorrowedFd::borrow_raw(file) };
-    let last = slice.position + slice.size.min(SENDFILE_MAX) - 1;
-    let mut byte = [0u8; 1];
-    let mut buffers = [io::IoSliceMut::new(&mut byte)];
-    let flags = rustix::io::ReadWriteFlags::NOWAIT;
-    matches!(rustix::io::preadv2(file, &mut buffers, last, flags), Err(Errno::AGAIN))
+    let is_missing = |at: u64| {
+        let mut byte = [0u8; 1];
+        let mut buffers = [io::IoSliceMut::new(&mut byte)];
+        let flags = rustix::io::ReadWriteFlags::NOWAIT;
+        matches!(rustix::io::preadv2(file, &mut buffers, piece.position + at, flags), Err(Errno::AGAIN))
+    };
+    // Lookups and appends can have brought in both ends of a cold range.
+    piece.size > LARGE_RANGE_BYTES && is_missing(piece.size / 2) || is_missing(piece.size - 1)
 }
 
 #[cfg(test)]
@@ -333,7 +357,7 @@ mod tests {
         let flushed = loop {
             match output.flush(socket.as_fd()) {
                 Ok(FlushStatus::Done) => break Ok(()),
-                Ok(FlushStatus::Cold) => output.on_warmed(),
+                Ok(FlushStatus::Cold) => output.on_warmed(true),
                 Ok(FlushStatus::Full) => {}
                 Err(error) => break Err(error),
             }
@@ -355,6 +379,45 @@ mod tests {
         assert_eq!(output.flush(socket.as_fd()).unwrap(), FlushStatus::Full);
         assert_eq!(output.queued_bytes(), 100);
         assert_eq!(output.flush(socket.as_fd()).unwrap(), FlushStatus::Done);
+    }
+
+    fn cached_range(size: u64) -> Chunk {
+        let directory = tempfile::tempdir().unwrap();
+        let file = OsFileSystem.open(&directory.path().join("a"), OpenMode::CreateNew).unwrap();
+        file.write_at(&mut [IoSlice::new(&vec![1; size as usize])], 0).unwrap();
+        Chunk::File(FileSlice { file, position: 0, size })
+    }
+
+    #[test]
+    fn one_flush_sends_only_a_share_of_a_large_file_range() {
+        // It stands in for a socket whose peer keeps up.
+        let sink = tempfile::tempfile().unwrap();
+        let mut output = Output::default();
+        output.push(cached_range(2 * SENDFILE_MAX));
+        assert_eq!(output.flush(sink.as_fd()).unwrap(), FlushStatus::Full);
+        assert_eq!(sink.metadata().unwrap().len(), SENDFILE_MAX);
+        output.on_warmed(true);
+        assert_eq!(output.flush(sink.as_fd()).unwrap(), FlushStatus::Full);
+        assert_eq!(sink.metadata().unwrap().len(), SENDFILE_MAX + FLUSH_BYTES_MAX as u64);
+    }
+
+    #[test]
+    fn large_ranges_of_a_cold_reader_go_to_the_disk_thread_until_it_has_caught_up() {
+        let sink = tempfile::tempfile().unwrap();
+        let large = cached_range(LARGE_RANGE_BYTES);
+        let mut output = Output::default();
+        output.on_warmed(true);
+        output.push(cached_range(100));
+        assert_eq!(output.flush(sink.as_fd()).unwrap(), FlushStatus::Done);
+        for _ in 0..CACHED_PIECES_MIN {
+            output.push(large.clone());
+            assert_eq!(output.flush(sink.as_fd()).unwrap(), FlushStatus::Cold);
+            assert_eq!(output.take(&mut [0; 10]).unwrap(), 0, "the same with TLS");
+            output.on_warmed(false);
+            assert_eq!(output.flush(sink.as_fd()).unwrap(), FlushStatus::Done);
+        }
+        output.push(large);
+        assert_eq!(output.flush(sink.as_fd()).unwrap(), FlushStatus::Done);
     }
 
     #[test]

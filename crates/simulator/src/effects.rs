@@ -1,7 +1,7 @@
 //! Carries out the effects of actors: answers, messages between actors, disk jobs, timers. Also delivers what arrives
 //! over connections, and runs the commands of client programs.
 
-use actor::event::{ConnectionId, Effect, Event, Level, ListenerId};
+use actor::event::{ConnectionId, DirectoryIndex, Effect, Event, Level, ListenerId};
 use bytes::Bytes;
 use protocol::Chunk;
 use protocol::{Reader, Response, ResponseHeader};
@@ -46,6 +46,16 @@ impl World {
             }
             Effect::WriteFile { token, directory, path, content } => {
                 self.schedule_disk_job(machine, actor, Job::Write { token, directory, path, content });
+            }
+            Effect::Prefetch { token, .. } => {
+                // Files in memory have no cache, so the job only takes time.
+                let job = Job::Flush {
+                    token,
+                    directory: DirectoryIndex(0),
+                    files: Vec::new(),
+                    directories: Vec::new(),
+                };
+                self.schedule_disk_job(machine, actor, job);
             }
             Effect::Uncache(_) | Effect::WriteBack(_) => {}
             Effect::Store(call) => self.call_store(machine, actor, call),

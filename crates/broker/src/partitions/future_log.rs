@@ -1,7 +1,7 @@
 //! The copy of a replica that is being moved to another log directory.
 
 use actor::event::DirectoryIndex;
-use storage::Log;
+use storage::{FlushedTo, Log};
 use types::Offset;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,6 +19,10 @@ pub(crate) struct FutureLog {
     pub directory: DirectoryIndex,
     pub log: Log,
     pub stage: Stage,
+    /// The flush that has ended `Stage::Flushing`.
+    pub flushed: Option<FlushedTo>,
+    /// True while a disk worker reads the next chunk of the original.
+    pub awaits_chunk: bool,
 }
 
 impl FutureLog {

@@ -703,13 +703,17 @@ fn move_until_recorded(cluster: &mut Cluster, topic: Uuid, client: ConnectionId)
 fn a_record_that_only_the_copy_has_synced_survives_a_power_loss() {
     let (mut cluster, topic, client, _) = filled(1, 1);
     cluster.nodes[&1].files.sync_everything("/".as_ref()).unwrap();
-    move_until_recorded(&mut cluster, topic, client);
+    let to = move_until_recorded(&mut cluster, topic, client);
+    let observer = cluster.connect(1, 0);
     cluster.hold_flushes();
     cluster.commit(vec![config("log.flush.interval.messages", "1")]);
     cluster.send(client, 10, produce_request(batch(&["acknowledged"])));
     cluster.run();
     assert!(cluster.take_reply(client).is_none());
     cluster.pass(100);
+    assert_eq!(places(&mut cluster, observer), [(to, false, 0)]);
+    assert!(cluster.take_reply(client).is_none(), "only the disk worker syncs");
+    cluster.release_flushes();
     let Some(Response::Produce(response)) = cluster.take_reply(client) else { panic!("no response") };
     assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
     cluster.kill(1, false);
@@ -718,6 +722,57 @@ fn a_record_that_only_the_copy_has_synced_survives_a_power_loss() {
     cluster.start(1);
     let client = cluster.connect(1, 0);
     assert!(texts(&mut cluster, client).contains(&"acknowledged".to_owned()));
+}
+
+#[test]
+fn flushed_records_survive_a_power_loss_whichever_renames_of_the_swap_are_synced() {
+    for is_original_ahead in [false, true] {
+        for synced in [&[][..], &[0], &[1], &[0, 1]] {
+            let (mut cluster, topic, client, _) = filled(1, 1);
+            cluster.nodes[&1].files.sync_everything("/".as_ref()).unwrap();
+            cluster.commit(vec![config("log.segment.delete.delay.ms", "0")]);
+            let produce_flushed = |cluster: &mut Cluster| {
+                cluster.commit(vec![config("log.flush.interval.messages", "1")]);
+                let offset = produce(cluster, client, "flushed");
+                cluster.commit(vec![config("log.flush.interval.messages", &i64::MAX.to_string())]);
+                offset
+            };
+            let mut last = produce_flushed(&mut cluster);
+            let to = move_until_recorded(&mut cluster, topic, client);
+            if is_original_ahead {
+                last = produce_flushed(&mut cluster);
+            }
+            cluster.hold_flushes();
+            // This is long enough for the removal of deleted logs.
+            cluster.pass(21_000);
+            assert_eq!(places(&mut cluster, client), [(to, false, 0)]);
+            let is_kept = names(&cluster, 1 - to).iter().any(|name| name.ends_with("-delete"));
+            assert_eq!(is_kept, !is_original_ahead);
+            for at in synced {
+                cluster.nodes[&1].files.sync_directory(DIRECTORIES[*at].as_ref()).unwrap();
+            }
+            cluster.kill(1, false);
+            cluster.nodes[&1].files.crash_keeping_nothing();
+            cluster.start(1);
+            let client = cluster.connect(1, 0);
+            assert_eq!(
+                offsets(&mut cluster, client),
+                Vec::from_iter(0..=last),
+                "{is_original_ahead} {synced:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn a_move_waits_for_the_disk_while_the_shard_serves_producers() {
+    let (mut cluster, topic, client, last) = filled(1, 1);
+    let to = directory_ids(1).iter().position(|id| *id != recorded(&cluster, topic)).unwrap();
+    cluster.reads_hang = true;
+    assert_eq!(alter(&mut cluster, client, DIRECTORIES[to], "t"), ErrorCode::None);
+    cluster.pass(100);
+    assert_eq!(produce(&mut cluster, client, "y"), last + 1);
+    assert!(places(&mut cluster, client).contains(&(to, true, last + 2)));
 }
 
 #[test]

@@ -76,6 +76,7 @@ impl<A: Actor> Reactor<A> {
                     self.notify(Notice::Fatal(format!("cannot start a thread for the log cleaner: {error}")));
                 }
             }
+            Effect::Prefetch { token, slice } => self.disk.prefetch(slice, token, self.own.clone()),
             Effect::Uncache(slice) => self.disk.uncache(slice),
             Effect::WriteBack(slice) => self.disk.write_back(slice),
             Effect::Plan(planning) => {

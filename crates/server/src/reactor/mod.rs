@@ -79,7 +79,10 @@ pub enum Mail {
     /// Replaces the quotas that limit the rate of new connections.
     AddressQuotas(Box<AddressQuotas>),
     /// A disk thread has loaded the next file range that this connection will send into the page cache.
-    Warmed(ConnectionId),
+    Warmed {
+        id: ConnectionId,
+        has_read_disk: bool,
+    },
     /// The watcher asks whether the thread works. The thread answers by storing the time.
     Ping(Arc<AtomicU64>),
     /// The result of resolving the host name for an outgoing connection.
@@ -419,10 +422,10 @@ impl<A: Actor> Reactor<A> {
                     let progress = self.dials.on_resolved(id, found, &self.epoll);
                     self.on_dial(now, id, progress);
                 }
-                Some(Mail::Warmed(id)) => {
+                Some(Mail::Warmed { id, has_read_disk }) => {
                     if let Some(connection) = self.connections.get_mut(id) {
                         connection.warming = false;
-                        connection.output.on_warmed();
+                        connection.output.on_warmed(has_read_disk);
                         mark_dirty(connection, &mut self.dirty);
                     }
                 }

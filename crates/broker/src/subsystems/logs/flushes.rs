@@ -2,8 +2,10 @@
 //! one flush for each log directory is pending; flushes requested meanwhile are combined in the next one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
 
 use actor::event::{DirectoryIndex, DiskFailure, DiskToken, Effect};
+use platform::FileSlice;
 use storage::FlushedTo;
 use types::TopicIdPartition;
 
@@ -18,6 +20,9 @@ const RECOVERY_POINTS_SOON_MS: i64 = 1000;
 /// Delay before a flush that failed for lack of file descriptors is planned again.
 const FLUSH_RETRY_MS: i64 = 100;
 
+/// When to remove a log that was renamed for deletion, and where it is.
+pub(super) type DirectoryRemoval = (i64, DirectoryIndex, PathBuf);
+
 enum Job {
     /// A flush of logs in one log directory. `is_large` is true if it syncs many bytes. The new recovery points are
     /// then checkpointed early, so that crash recovery does not have to read those bytes.
@@ -26,8 +31,10 @@ enum Job {
     Future { id: TopicIdPartition, to: FlushedTo },
     /// A write of a checkpoint file. The waiting shards are notified when it is on the disk.
     File { directory: DirectoryIndex, waiting: WaitingShards },
-    /// A sync of a log directory after renames in it.
-    DirectoryEntries,
+    /// A sync of a log directory after renames in it. The removal of a renamed log may wait for it.
+    DirectoryEntries { removal: Option<DirectoryRemoval> },
+    /// A read of the next chunk of a replica that moves to another log directory.
+    Prefetch(TopicIdPartition),
 }
 
 /// Requested flushes and pending disk jobs.
@@ -142,12 +149,23 @@ impl LogDirectories<'_> {
         });
     }
 
-    /// Syncs a log directory, so that renames in it survive a crash.
-    pub(super) fn sync_names(&mut self, turn: &mut Turn, directory: DirectoryIndex) -> DiskToken {
+    /// Syncs a log directory, so that renames in it survive a crash. A shutdown and the acknowledgement of an image wait for
+    /// that, and so does `removal`.
+    pub(super) fn sync_names(
+        &mut self,
+        turn: &mut Turn,
+        directory: DirectoryIndex,
+        removal: Option<DirectoryRemoval>,
+    ) {
         let path = self.logs.directories.at(directory).directory.path().to_owned();
-        let token = self.logs.disk.begin(Job::DirectoryEntries);
+        let token = self.logs.disk.begin(Job::DirectoryEntries { removal });
         turn.effects.push(Effect::Flush { token, directory, files: Vec::new(), directories: vec![path] });
-        token
+        self.logs.image_ack.directory_syncs.insert(token);
+    }
+
+    pub(super) fn prefetch(&mut self, turn: &mut Turn, id: TopicIdPartition, slice: FileSlice) {
+        let token = self.logs.disk.begin(Job::Prefetch(id));
+        turn.effects.push(Effect::Prefetch { token, slice });
     }
 
     pub(super) fn flush_future(
@@ -189,7 +207,11 @@ impl LogDirectories<'_> {
                 self.report_recovery_points(turn, directory, waiting);
             }
             (Some(Job::Future { id, to }), Ok(())) => self.on_future_flushed(turn, &id, to),
-            (Some(Job::DirectoryEntries) | None, Ok(())) => {}
+            (Some(Job::DirectoryEntries { removal }), Ok(())) => {
+                self.logs.deleted_directories.extend(removal)
+            }
+            (Some(Job::Prefetch(id)), Ok(())) => self.on_chunk_prefetched(turn, &id),
+            (None, Ok(())) => {}
         }
         self.logs.image_ack.directory_syncs.remove(&token);
         self.acknowledge_image_if_durable(turn);

@@ -31,8 +31,7 @@ impl LogDirectories<'_> {
     /// Called once this shard's logs match the metadata image at `offset`.
     pub(super) fn on_image_applied(&mut self, turn: &mut Turn, offset: i64) {
         for directory in std::mem::take(&mut self.logs.image_ack.renamed_in) {
-            let token = self.sync_names(turn, directory);
-            self.logs.image_ack.directory_syncs.insert(token);
+            self.sync_names(turn, directory, None);
         }
         self.logs.image_ack.offset = Some(offset);
         if std::mem::take(&mut self.logs.image_ack.deletes_topics) {

@@ -15,6 +15,7 @@ use storage::{AppendError, DirectoryKind, FlushedTo, Log, ReadError};
 use types::{LeaderEpoch, TopicIdPartition, Uuid};
 
 use super::directories::FoundLog;
+use super::flushes::DirectoryRemoval;
 use super::{LogDirectories, Logs};
 use crate::cluster::Cluster;
 use crate::partitions::{FutureLog, Partitions, Stage, uncache_old_records, write_back_copy};
@@ -22,6 +23,8 @@ use crate::runtime::Turn;
 
 /// How many bytes a move between log directories copies at a time. Kept small because the shard also serves clients.
 const CHUNK_BYTES: u64 = 512 << 10;
+/// A smaller chunk is copied without a prefetch. It is the end of a segment, or has just been written.
+const PREFETCH_BYTES_MIN: u64 = 64 << 10;
 /// How long a move waits after copying each chunk.
 const CHUNK_INTERVAL_US: u64 = 1000;
 /// Delay until a move is tried again if the directory name that it needs is still in use.
@@ -168,10 +171,40 @@ impl LogDirectories<'_> {
     ) {
         let Some(partition) = self.partitions.get_mut(id) else { return };
         let text = format!("{} is being moved to {}", partition.name(), log.directory().display());
-        partition.future = Some(Box::new(FutureLog { directory: to, log, stage: Stage::Copying }));
+        partition.future = Some(Box::new(FutureLog {
+            directory: to,
+            log,
+            stage: Stage::Copying,
+            flushed: None,
+            awaits_chunk: false,
+        }));
         self.logs.moves.ids.insert(*id);
         self.logs.moves.wake(turn.now.monotonic_us);
         turn.log(Level::Info, text);
+        self.prefetch_chunk(turn, id);
+    }
+
+    /// Has a disk worker read the next chunk, so that the shard copies it from the page cache.
+    fn prefetch_chunk(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
+        let Some(partition) = self.partitions.get_mut(id) else { return };
+        let Some(future) = &mut partition.future else { return };
+        let log = &mut partition.log.stored;
+        let from = future.log.end_offset().max(log.local_start_offset());
+        // An error shows again when the chunk is copied.
+        if let Ok(read) = log.read(from, CHUNK_BYTES, log.end_offset(), true)
+            && let Some(slice) = read.slice
+            && slice.size >= PREFETCH_BYTES_MIN
+        {
+            future.awaits_chunk = true;
+            self.prefetch(turn, *id, slice);
+        }
+    }
+
+    pub(super) fn on_chunk_prefetched(&mut self, turn: &Turn, id: &TopicIdPartition) {
+        if let Some(future) = self.partitions.get_mut(id).and_then(|partition| partition.future.as_mut()) {
+            future.awaits_chunk = false;
+            self.logs.wake_move(turn, id);
+        }
     }
 
     /// Cancels a move and deletes the future log.
@@ -187,19 +220,27 @@ impl LogDirectories<'_> {
         if self.logs.disk.failed.contains(&future.directory) {
             return;
         }
-        self.delete_log_later(turn, future.log, future.directory, 0);
+        let removal = self.rename_for_deletion(turn, future.log, future.directory, 0);
+        self.logs.deleted_directories.extend(removal);
     }
 
-    /// Renames the directory of a log and schedules its removal.
-    fn delete_log_later(&mut self, turn: &mut Turn, log: Log, at: DirectoryIndex, delay_ms: i64) {
+    /// Returns `None` if the log directory has failed.
+    fn rename_for_deletion(
+        &mut self,
+        turn: &mut Turn,
+        log: Log,
+        at: DirectoryIndex,
+        delay_ms: i64,
+    ) -> Option<DirectoryRemoval> {
         let unique = turn.unique_name();
         let directories = self.logs.directories.clone();
         let started = directories.at(at);
         match started.directory.rename_partition(log, DirectoryKind::Delete, unique) {
-            Ok(path) => {
-                self.logs.deleted_directories.push((turn.now.wall_ms.saturating_add(delay_ms), at, path))
+            Ok(path) => Some((turn.now.wall_ms.saturating_add(delay_ms), at, path)),
+            Err(error) => {
+                self.open_logs().fail_directory(turn, at, error.to_string());
+                None
             }
-            Err(error) => self.open_logs().fail_directory(turn, at, error.to_string()),
         }
     }
 
@@ -264,6 +305,9 @@ impl LogDirectories<'_> {
             return false;
         };
         let Some(future) = &mut partition.future else { return false };
+        if future.awaits_chunk {
+            return false;
+        }
         let at = future.log.end_offset();
         if at >= partition.log.log_end_offset() {
             return self.advance_stage(turn, id);
@@ -314,6 +358,8 @@ impl LogDirectories<'_> {
                 // future log is caught up is just after a chunk has been copied.
                 if followed.end_offset >= end {
                     self.advance_stage(turn, id);
+                } else {
+                    self.prefetch_chunk(turn, id);
                 }
                 true
             }
@@ -388,6 +434,7 @@ impl LogDirectories<'_> {
             return;
         }
         future.log.flushed(to);
+        future.flushed = Some(to);
         future.stage = Stage::Assigning;
         let directory = future.directory;
         if self.cluster.image.metadata_version().supports_directories() {
@@ -443,21 +490,31 @@ impl LogDirectories<'_> {
         }
     }
 
-    /// Replaces the replica's log with the future log. The tail of the future log is synced first, because the old log
-    /// is about to be deleted.
+    /// Replaces the replica's log with the future log. Whichever of them a power loss leaves must have all records that
+    /// count as flushed. Usually both have them already, and the disk worker syncs the renames before any later flush.
+    /// Otherwise, as after a flush of the old log alone, the shard syncs the copy and the renames itself.
     fn swap(&mut self, turn: &mut Turn, id: &TopicIdPartition) {
         if !self.make_name_available(turn, id) {
             return;
         }
+        let Some(partition) = self.partitions.get(id) else { return };
+        let Some(to) = partition.future.as_ref().map(|future| future.directory) else { return };
+        // The log will be covered by the checkpoint file of the target directory, so the partition no longer has to wait
+        // for the checkpoint of the old directory.
+        let awaited = self.awaited_recovery_points(to, partition.log.stored.partition());
         let Some(partition) = self.partitions.get_mut(id) else { return };
         let Some(mut future) = partition.future.take() else { return };
         self.logs.moves.ids.remove(id);
-        let to = future.directory;
+        // With an outdated recovery point in that file, recovery would trust the unsynced end of the copy.
+        let is_deferred = awaited.is_none()
+            && future
+                .flushed
+                .is_some_and(|flushed| future.log.inherit_flushed_offset(&partition.log.stored, flushed));
         let (start, end) = (partition.log.log_start_offset(), partition.log.log_end_offset());
         let prepared = future
             .log
             .copy_uncertain_offset(&partition.log.stored)
-            .and_then(|()| future.log.flush(turn.now.wall_ms));
+            .and_then(|()| if is_deferred { Ok(()) } else { future.log.flush(turn.now.wall_ms) });
         // Records that were deleted during the move are deleted in the future log, too.
         let started = future.log.delete_records(start, end);
         if let Err(error) = prepared {
@@ -478,28 +535,22 @@ impl LogDirectories<'_> {
         let from = std::mem::replace(&mut partition.directory, to);
         let old = std::mem::replace(&mut partition.log.stored, future.log);
         let (name, delay_ms) = (partition.name(), partition.config.file_delete_delay_ms);
-        self.delete_log_later(turn, old, from, delay_ms);
+        let removal = self.rename_for_deletion(turn, old, from, delay_ms);
         let directories = self.logs.directories.clone();
-        // The renames are synced before the copy's records count as flushed. Otherwise a power loss could bring back the
-        // old log, without the records that only the copy has synced.
         if !self.logs.disk.failed.contains(&from)
-            && let Err(error) = directories.at(from).directory.sync_names()
+            && let Err(error) = self.sync_swap(turn, from, removal, is_deferred)
         {
             self.open_logs().fail_directory(turn, from, error.to_string());
         }
         let target = &directories.at(to).directory;
-        let promoted = match self.partitions.get_mut(id) {
-            Some(partition) => target.promote(&mut partition.log.stored).and_then(|()| target.sync_names()),
-            None => Ok(()),
-        };
+        let Some(partition) = self.partitions.get_mut(id) else { return };
+        let promoted = target.promote(&mut partition.log.stored);
+        let promoted = promoted.and_then(|()| self.sync_swap(turn, to, None, is_deferred));
         if let Err(error) = promoted {
             return self.open_logs().fail_directory(turn, to, error.to_string());
         }
         let path = self.cluster.node.log_directories[usize::from(to.0)].path.display();
         turn.log(Level::Info, format!("{name} has been moved to {path}"));
-        // The log is now covered by the checkpoint file of the target directory, so the partition no longer has to wait
-        // for the checkpoint of the old directory.
-        let awaited = self.awaited_recovery_points(to, &log_name);
         self.logs.checkpoints.on_log_removed(log_name);
         self.rewrite_checkpoints(turn);
         if let Some(slot) = self.partitions.slot(id) {
@@ -511,7 +562,29 @@ impl LogDirectories<'_> {
             }
             self.partitions.mark_changed(slot);
             self.request_resume(slot);
+            if is_deferred {
+                // Producers may be waiting for a flush of the old log.
+                self.logs.disk.request_flush(to, slot);
+                turn.timers.flush_by(turn.now.monotonic_us);
+            }
         }
+    }
+
+    /// Syncs one rename of a swap. The files of the old log must stay until then, because it could come back.
+    fn sync_swap(
+        &mut self,
+        turn: &mut Turn,
+        directory: DirectoryIndex,
+        removal: Option<DirectoryRemoval>,
+        is_deferred: bool,
+    ) -> storage::Result<()> {
+        if is_deferred {
+            self.sync_names(turn, directory, removal);
+        } else {
+            self.logs.directories.at(directory).directory.sync_names()?;
+            self.logs.deleted_directories.extend(removal);
+        }
+        Ok(())
     }
 }
 

@@ -60,6 +60,8 @@ pub struct Cluster {
     pub properties: Vec<(String, String)>,
     pub settings: Settings,
     pub racks: bool,
+    /// If true, no `Effect::Prefetch` completes.
+    pub reads_hang: bool,
     pub bucket: bucket::Bucket,
     /// For each node, the size of the last range that it has dropped from the page cache.
     pub uncached: BTreeMap<i32, u64>,
@@ -128,6 +130,7 @@ impl Cluster {
             log: Vec::new(),
             asked: Vec::new(),
             hold_controller: false,
+            reads_hang: false,
             refusals: VecDeque::new(),
             image_receivers: None,
             lost: BTreeSet::new(),
@@ -585,7 +588,7 @@ impl Cluster {
                 Effect::Flush { token, files, directories, .. } => {
                     files.iter().for_each(|file| file.sync().unwrap());
                     let files = &self.nodes[&node].files;
-                    directories.iter().for_each(|path| files.sync_directory(path).unwrap());
+                    directories.iter().for_each(|path| files.sync_directory_if_exists(path).unwrap());
                     self.events.push_back((node, shard, Event::DiskDone { token, result: Ok(()) }));
                 }
                 Effect::WriteFile { token, path, content, .. } => {
@@ -602,6 +605,10 @@ impl Cluster {
                 Effect::Store(call) => {
                     let reply = self.bucket.call(self.now, node, shard, *call);
                     self.events.extend(reply.map(|reply| (node, shard, Event::Stored(Box::new(reply)))));
+                }
+                Effect::Prefetch { .. } if self.reads_hang => {}
+                Effect::Prefetch { token, .. } => {
+                    self.events.push_back((node, shard, Event::DiskDone { token, result: Ok(()) }));
                 }
                 Effect::Uncache(slice) => drop(self.uncached.insert(node, slice.size)),
                 Effect::WriteBack(slice) => drop(self.written_back.insert(node, slice.size)),

@@ -520,6 +520,7 @@ impl Node {
                 Effect::Authenticated { .. } | Effect::FetchKeys { .. } | Effect::Audit(_) => {}
                 Effect::Permissions(_) | Effect::Metadata(..) | Effect::WarnAboutClient { .. } => {}
                 Effect::Dial { .. } | Effect::Request { .. } | Effect::Plan(_) => {}
+                Effect::Prefetch { token, .. } => self.disk_done(shard, token),
                 Effect::Uncache(_) | Effect::WriteBack(_) | Effect::Store(_) => {}
             }
         }
