@@ -1,4 +1,4 @@
-//! The output queue of a connection. Bytes are sent with `writev` and file ranges with `sendfile`, in order. If the
+//! The output queue of a connection. Bytes are sent with `writev` and large file ranges with `sendfile`, in order. If the
 //! file system or a sandbox does not support `sendfile`, file ranges are read into memory piece by piece. With TLS,
 //! all output is copied into the thread's buffer and encrypted from there.
 
@@ -11,6 +11,7 @@ use bytes::{Buf, Bytes};
 use platform::FileSlice;
 use protocol::Chunk;
 use rustix::io::Errno;
+use rustix::net::SendFlags;
 
 use crate::transport::{TlsSession, with_buffer};
 
@@ -22,6 +23,8 @@ const SENDFILE_MAX: u64 = 1 << 20;
 /// How many bytes one flush copies, encrypts, or sends to a reader of cold data. Megabytes at once would delay the
 /// thread's other clients.
 const FLUSH_BYTES_MAX: usize = 256 << 10;
+/// Copying a range of this size costs less than sending it in packets of its own.
+const SMALL_RANGE_BYTES: u64 = 16 << 10;
 /// A smaller range is rarely cached only in part, and is not worth the way to a disk thread unless it is cold.
 const LARGE_RANGE_BYTES: u64 = 256 << 10;
 /// A connection counts as a reader of cold data until this many pieces in a row were cached. One read of the disk can
@@ -173,8 +176,26 @@ impl Output {
         Ok(filled)
     }
 
+    /// Reads the small cached ranges near the front of the queue into memory, so that one write sends them all.
+    fn load_small_ranges(&mut self) {
+        for chunk in self.chunks.iter_mut().take(BUFFERS_MAX) {
+            let Chunk::File(slice) = chunk else { continue };
+            if slice.size > SMALL_RANGE_BYTES || self.queued_bytes >= FLUSH_BYTES_MAX {
+                return;
+            }
+            let mut bytes = vec![0; slice.size as usize];
+            // An error or a cold range is handled when the range reaches the front.
+            if read_start(slice, &mut bytes, false).ok().flatten() != Some(bytes.len()) {
+                return;
+            }
+            self.queued_bytes += bytes.len();
+            *chunk = Chunk::Bytes(bytes.into());
+        }
+    }
+
     /// Sends the in-memory chunks at the front of the queue. Returns false if the socket's send buffer is full.
     fn send_bytes(&mut self, socket: BorrowedFd<'_>, budget: &mut usize) -> io::Result<bool> {
+        self.load_small_ranges();
         let empty: &[u8] = &[];
         let mut pieces = [IoSlice::new(empty); BUFFERS_MAX];
         let mut count = 0;
@@ -189,7 +210,10 @@ impl Output {
             }
         }
         let result = if count == 1 {
-            rustix::net::send(socket, &pieces[0], rustix::net::SendFlags::NOSIGNAL)
+            // The fields before a range share its first packet, instead of waking the peer by themselves.
+            let mut flags = SendFlags::NOSIGNAL;
+            flags.set(SendFlags::MORE, matches!(self.chunks.get(1), Some(Chunk::File(_))));
+            rustix::net::send(socket, &pieces[0], flags)
         } else {
             rustix::io::writev(socket, &pieces[..count])
         };
@@ -366,6 +390,22 @@ mod tests {
         let bytes = reading.join().unwrap();
         assert!(flushed.is_err() || output.is_empty() && output.queued_bytes() == 0);
         flushed.map(|()| bytes)
+    }
+
+    #[test]
+    fn small_ranges_leave_in_one_write() {
+        // Each write is one datagram.
+        let (socket, peer) = std::os::unix::net::UnixDatagram::pair().unwrap();
+        let mut output = Output::default();
+        for _ in 0..3 {
+            output.push(Chunk::Bytes(Bytes::from_static(&[7])));
+            output.push(cached_range(2));
+        }
+        assert_eq!(output.flush(socket.as_fd()).unwrap(), FlushStatus::Done);
+        let mut received = [0; 20];
+        let size = peer.recv(&mut received).unwrap();
+        assert_eq!(received[..size], [7, 1, 1].repeat(3));
+        assert_eq!(output.queued_bytes(), 0);
     }
 
     #[test]
