@@ -19,7 +19,9 @@ use crate::transport::{TlsSession, with_buffer};
 const BUFFERS_MAX: usize = 64;
 /// The maximum number of bytes per `sendfile` call. A flush ends when it has sent as many, so that one client cannot
 /// monopolize the thread.
-const SENDFILE_MAX: u64 = 1 << 20;
+const SENDFILE_MAX: u64 = 4 << 20;
+/// How much of a range is loaded at once, into the page cache or into memory.
+const LOAD_MAX: u64 = 1 << 20;
 /// How many bytes one flush copies, encrypts, or sends to a reader of cold data. Megabytes at once would delay the
 /// thread's other clients.
 const FLUSH_BYTES_MAX: usize = 256 << 10;
@@ -79,7 +81,7 @@ impl Output {
     pub fn cold_piece(&self) -> Option<FileSlice> {
         match self.chunks.front() {
             Some(Chunk::File(slice)) => {
-                Some(FileSlice { size: slice.size.min(SENDFILE_MAX), ..slice.clone() })
+                Some(FileSlice { size: slice.size.min(LOAD_MAX), ..slice.clone() })
             }
             _ => None,
         }
@@ -100,7 +102,11 @@ impl Output {
     /// shorter than its queued range is such an error too.
     pub fn flush(&mut self, socket: BorrowedFd<'_>) -> io::Result<FlushStatus> {
         let mut budget = FLUSH_BYTES_MAX;
-        let piece_max = if self.pieces_to_warm > 0 { FLUSH_BYTES_MAX as u64 } else { SENDFILE_MAX };
+        let piece_max = match self.pieces_to_warm {
+            0 if self.is_warmed => LOAD_MAX,
+            0 => SENDFILE_MAX,
+            _ => FLUSH_BYTES_MAX as u64,
+        };
         let mut file_budget = piece_max;
         loop {
             let sent = match self.chunks.front() {
@@ -262,7 +268,8 @@ impl Output {
             Ok(0) => Err(io::ErrorKind::UnexpectedEof.into()),
             Ok(sent) => {
                 self.consume_file(sent as u64);
-                Ok(true)
+                // After a short write, another call would only report that the socket is full.
+                Ok(sent as u64 == piece.size)
             }
             Err(Errno::AGAIN) => Ok(false),
             Err(Errno::INTR) => Ok(true),
@@ -277,6 +284,7 @@ impl Output {
     /// Reads the next piece of the first queued file range into memory, and queues these bytes in its place. The
     /// remainder stays queued as a file range.
     fn read_into_memory(&mut self, piece: &FileSlice) -> io::Result<()> {
+        let piece = FileSlice { size: piece.size.min(LOAD_MAX), ..piece.clone() };
         let bytes = Bytes::from(piece.read()?);
         self.consume_file(piece.size);
         self.queued_bytes += bytes.len();
