@@ -80,9 +80,7 @@ impl Output {
     /// The file range to load into the page cache after a flush has returned `FlushStatus::Cold`.
     pub fn cold_piece(&self) -> Option<FileSlice> {
         match self.chunks.front() {
-            Some(Chunk::File(slice)) => {
-                Some(FileSlice { size: slice.size.min(LOAD_MAX), ..slice.clone() })
-            }
+            Some(Chunk::File(slice)) => Some(FileSlice { size: slice.size.min(LOAD_MAX), ..slice.clone() }),
             _ => None,
         }
     }

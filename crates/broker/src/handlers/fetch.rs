@@ -48,7 +48,7 @@ pub(crate) struct FetchWait {
     pub(super) watched_from: Vec<Option<i64>>,
     /// The other shards that the fetch has asked at its beginning.
     elsewhere: Vec<ShardId>,
-    /// The number of replies that this fetch still expects from other shards.
+    /// The number of replies that this fetch still expects from other shards, plus one while it is in `collecting_fetches`.
     pub(super) missing: usize,
     /// True if the fetch must stop waiting and respond, even with fewer than `min_bytes`.
     pub(super) expired: bool,

@@ -32,7 +32,11 @@ pub(crate) fn on_changes(
         return;
     };
     // A fetch that only awaits other shards starts no more reads. Busy shards could otherwise delay it without end.
-    let is_complete = wait.is_complete();
+    let is_complete = !broker.requests.collecting_fetches.contains(&id) && wait.is_complete();
+    // One Produce request changes many shards. Responding to the first would cost the consumer a second fetch.
+    if !is_complete && owner != broker.cluster.shard && broker.requests.collecting_fetches.insert(id) {
+        wait.missing += 1;
+    }
     let mut due = Vec::new();
     wait.reserve(changes.len());
     for change in changes {
@@ -71,6 +75,13 @@ pub(crate) fn on_changes(
         broker.send_part(turn, owner, id, Part::Fetch(wait.part_of(owner, due, true)));
     }
     fetch::complete_or_wait(broker, turn, id, deadline, wait);
+}
+
+/// Lets the fetches respond that have collected changes in this turn.
+pub(crate) fn stop_collecting(broker: &mut Broker, turn: &mut Turn) {
+    while let Some(id) = broker.requests.collecting_fetches.pop_first() {
+        fetch::on_reply(broker, turn, id, Vec::new());
+    }
 }
 
 /// Adds an idle partition to the fetch, and returns its index there. The caller must store a result for it, unless

@@ -28,6 +28,7 @@ pub(super) fn complete_waiting_requests(broker: &mut Broker, turn: &mut Turn) {
     }
     broker.run_woken_fetches(turn);
     broker.report_session_changes(turn);
+    handlers::session_fetch::stop_collecting(broker, turn);
     broker.wake_replica_sessions(turn);
 }
 

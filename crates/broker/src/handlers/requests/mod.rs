@@ -43,6 +43,8 @@ pub(crate) struct Requests {
     pub watches: BTreeMap<Watcher, Vec<Slot>>,
     /// The waiting fetches that must read again in this turn, with their partitions that have changed.
     pub woken_fetches: BTreeMap<WorkId, Vec<TopicIdPartition>>,
+    /// The fetches that collect the changes of other shards until the turn ends.
+    pub collecting_fetches: BTreeSet<WorkId>,
     pub session_watches: SessionWatches,
     /// The InitProducerId requests that wait for a block of ids.
     pub awaiting_producer_id: VecDeque<Call>,
@@ -72,6 +74,7 @@ impl Requests {
             sessions: FetchSessions::new(slots.div_ceil(usize::from(node.shards.max(1)))),
             watches: BTreeMap::new(),
             woken_fetches: BTreeMap::new(),
+            collecting_fetches: BTreeSet::new(),
             session_watches: SessionWatches::default(),
             awaiting_producer_id: VecDeque::new(),
             replica_fetch_sessions: BTreeMap::new(),

@@ -144,6 +144,21 @@ fn new_records_on_another_shard_cost_one_wake_up() {
 }
 
 #[test]
+fn changes_of_several_shards_in_one_turn_share_a_response() {
+    let (mut node, mut consumer) = start(Node::new(3));
+    let topic_id = consumer.topic_id;
+    let is_elsewhere =
+        |&partition: &i32| broker::shard_of(&TopicIdPartition { topic_id, partition }, 3).0 > 0;
+    let batches = (0..PARTITIONS).filter(is_elsewhere).map(|partition| (partition, batch(&["a"])));
+    let writer = node.connect(0);
+    consumer.send(&mut node, 60_000);
+    node.run();
+    produce(&mut node, writer, "t", batches.collect());
+    let response = consumer.receive(&mut node).expect("woken");
+    assert_eq!(fetched_values(&response).len(), 4);
+}
+
+#[test]
 fn no_order_of_messages_loses_a_change() {
     for seed in 0..80 {
         let mut random = Random::new(seed);
