@@ -210,10 +210,13 @@ impl Rpc {
             }
             PartReply::Fetch(mut outcomes) => {
                 let (_, outcome) = outcomes.pop()?;
-                if let Records::File(slice) = &outcome.records {
-                    let Ok(bytes) = slice.read() else { return Some(ErrorCode::KafkaStorageError) };
-                    self.records = bytes.into();
-                }
+                self.records = match &outcome.records {
+                    Records::File(slice) => {
+                        let Ok(bytes) = slice.read() else { return Some(ErrorCode::KafkaStorageError) };
+                        bytes.into()
+                    }
+                    recent => recent.bytes().unwrap_or_default(),
+                };
                 Some(outcome.error)
             }
             _ => None,
