@@ -1,4 +1,4 @@
-//! Compares the producer state of replicas with their files (`invariants/producer_state`): after a start, a truncation,
+//! Compares the producer state and the recent batches of replicas with their files: after a start, a truncation,
 //! a move to another log directory and a pass of the cleaner, and at the end of the run.
 
 use platform::FileSystem;
@@ -6,7 +6,7 @@ use storage::Log;
 use types::TopicIdPartition;
 
 use crate::audit::segments;
-use crate::invariants::producer_state;
+use crate::invariants::{producer_state, tails};
 use crate::model::Stage;
 use crate::world::{MachineIndex, World};
 
@@ -60,7 +60,7 @@ impl World {
 
         files.splice(..0, self.remote_prefix(machine, id));
         let wall_ms = self.time(machine).wall_ms;
-        let found = producer_state::check(log, &files, wall_ms);
+        let found = producer_state::check(log, &files, wall_ms).and_then(|()| tails::check(log, &files));
 
         let found =
             found.map_err(|text| format!("{} of node {machine} {when}: {text}", log.directory().display()));

@@ -56,6 +56,7 @@ pub mod schema_ids;
 pub mod sessions;
 pub mod sick_nodes;
 pub mod survival;
+pub mod tails;
 pub mod timestamps;
 pub mod topic_offsets;
 pub mod topics;

@@ -1,6 +1,7 @@
 //! The read path: finds the batches starting at an offset and returns them as a byte range of a file, without reading
 //! the batches themselves.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use platform::FileSlice;
@@ -106,6 +107,11 @@ impl Log {
             active.tail.grow(slice.position, active.size.into(), budget);
         }
         bytes
+    }
+
+    /// For the simulator: all that `recent_bytes` can return, and its position in the active segment.
+    pub fn tail(&self) -> Option<(u64, &VecDeque<u8>)> {
+        self.segments.back()?.tail.content()
     }
 
     /// The size of a read without its incomplete last batch. Returns `None` if the read is empty, or if the end of a

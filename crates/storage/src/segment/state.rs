@@ -163,11 +163,12 @@ impl Segment {
     /// Writes at the end of the segment. The caller then calls `add_batch` for each batch.
     pub(crate) fn write(&mut self, folder: &Folder, buffers: &mut [IoSlice<'_>]) -> Result<()> {
         let position = self.size.into();
-        // The write consumes `buffers`. If it fails, the tail has bytes beyond the end, as after a truncation.
+        // The write consumes `buffers`.
         self.tail.on_write(position, buffers);
         let written = self.file(folder)?.write_at(buffers, position);
         if written.is_err() {
             self.surplus = true;
+            self.tail.release();
         }
         self.unsynced = true;
         written.at_path(|| folder.file_path(self.base, LOG))
@@ -440,6 +441,7 @@ impl Segment {
     /// Truncates the `.log` file to `size`.
     pub(crate) fn truncate(&mut self, folder: &Folder, size: u32) -> Result<()> {
         self.size = size;
+        self.tail.release();
         self.unwritten.end = self.unwritten.end.min(size);
         self.unsynced = true;
         self.surplus = false;

@@ -59,9 +59,8 @@ impl Tail {
     pub(crate) fn on_write(&mut self, position: u64, pieces: &[IoSlice<'_>]) {
         let Some(buffer) = &mut self.0 else { return };
         let size: usize = pieces.iter().map(|piece| piece.len()).sum();
-        // Nothing is read beyond the end of a segment, so truncated bytes matter only once others take their place.
-        let was_truncated = position != buffer.start + buffer.bytes.len() as u64;
-        if was_truncated || size > buffer.capacity {
+        let is_adjacent = position == buffer.start + buffer.bytes.len() as u64;
+        if !is_adjacent || size > buffer.capacity {
             return self.release();
         }
         let evicted = (buffer.bytes.len() + size).saturating_sub(buffer.capacity);
@@ -81,6 +80,10 @@ impl Tail {
         let second = back.get(from.saturating_sub(front.len())..to.saturating_sub(front.len()))?;
         buffer.was_read = true;
         Some([first, second].concat())
+    }
+
+    pub(crate) fn content(&self) -> Option<(u64, &VecDeque<u8>)> {
+        self.0.as_ref().map(|buffer| (buffer.start, &buffer.bytes))
     }
 
     /// Called when a read at `position` has missed, so that the next read at this distance from the `end` does not.
