@@ -82,8 +82,7 @@ pub fn metadata_log_directory(config: &StaticConfig) -> PathBuf {
 fn shards(config: &StaticConfig) -> u16 {
     match u16::try_from(config.i64("barnabas.shards")) {
         Ok(shards) if shards > 0 => shards,
-        _ => std::thread::available_parallelism()
-            .map_or(1, |cores| cores.get().min(usize::from(u16::MAX)) as u16),
+        _ => u16::try_from(*crate::scheduler::CORES).unwrap_or(u16::MAX),
     }
 }
 

@@ -28,6 +28,7 @@ use crate::mailboxes::Mailboxes;
 use crate::metrics::{Scrape, ScrapeCollector};
 use crate::reactor::{Actor, Mail, Notice, Reactor, ReactorOptions, Settings};
 use crate::sasl_listeners::Logins;
+use crate::scheduler;
 use crate::services::{NodeHandle, Stage};
 use crate::transport::Transport;
 use crate::watcher::{Timeouts, Watcher};
@@ -190,8 +191,7 @@ impl Spawner {
         if reactors.len() == 1 {
             return self.spawn("shard-0", move || reactors.remove(0).run());
         }
-        let cores = thread::available_parallelism().map_or(usize::MAX, usize::from);
-        self.spawn("shard-scheduler", move || crate::scheduler::run(reactors, cores))
+        self.spawn("shard-scheduler", move || scheduler::run(reactors, *scheduler::CORES))
     }
 
     fn spawn(

@@ -108,7 +108,8 @@ impl Process {
 
     fn is_suspended(&self) -> Result<bool> {
         for thread in fs::read_dir(format!("/proc/{}/task", self.id()))? {
-            let status = fs::read_to_string(thread?.path().join("stat"))?;
+            // A thread may have ended since the listing.
+            let Ok(status) = fs::read_to_string(thread?.path().join("stat")) else { return Ok(false) };
             // in the `stat` file, the state follows the program's name, which is in parentheses and may contain any
             // character
             let state = status.rsplit(") ").next().and_then(|rest| rest.chars().next());

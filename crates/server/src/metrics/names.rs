@@ -169,9 +169,13 @@ fn connections(scrape: &Scrape, out: &mut Exposition<'_>) -> io::Result<()> {
         ),
     ] {
         let shards = scrape.traffic.iter().filter(|(actor, _)| *actor != ActorId::Quorum);
+        let count = shards.clone().count();
         let (idle, alive) =
             shards.fold((0, 0), |(idle, alive), (_, t)| (idle + t.idle_us, alive + t.alive_us));
-        out.gauge(name, help, if alive == 0 { 1.0 } else { idle as f64 / alive as f64 })?;
+        let busy_shards = alive.saturating_sub(idle) as f64 / alive.max(1) as f64 * count as f64;
+        // Shards beyond the number of cores add no capacity.
+        let capacity = count.clamp(1, *crate::scheduler::CORES);
+        out.gauge(name, help, (1.0 - busy_shards / capacity as f64).max(0.0))?;
     }
     Ok(())
 }

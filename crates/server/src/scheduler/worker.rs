@@ -55,6 +55,8 @@ impl Activity {
 struct Member {
     shard: usize,
     is_queued: bool,
+    /// How often the shard has moved to the end of the queue since its last turn.
+    postponements: usize,
     /// Whether the shard's own epoll instance has events.
     has_events: bool,
     due_us: Option<u64>,
@@ -67,8 +69,7 @@ pub struct Worker<A> {
     /// `None` with a single shard.
     epoll: Option<OwnedFd>,
     members: Vec<Member>,
-    /// The indexes of the members that have work. It is first in, first out, so the parts of a request all run before
-    /// the shard that collects their results.
+    /// The indexes of the members that have work.
     queue: VecDeque<usize>,
     window_start_us: u64,
     window_busy_us: u64,
@@ -176,6 +177,19 @@ impl<A: Actor> Worker<A> {
         }
     }
 
+    /// The shards in the queue are likely to have messages for the same receiver, which then needs only one turn, and
+    /// sends a consumer only one response.
+    fn enqueue_last(&mut self, member: usize) {
+        let postponements_max = self.members.len();
+        let receiver = &mut self.members[member];
+        if receiver.is_queued && receiver.postponements < postponements_max {
+            receiver.postponements += 1;
+            receiver.is_queued = false;
+            self.queue.retain(|queued| *queued != member);
+        }
+        self.enqueue(member);
+    }
+
     /// Returns the time at which the last turn has ended.
     fn run_turns(&mut self, shards: &Shards<A>, events: &mut Vec<epoll::Event>) -> io::Result<u64> {
         let mut now = shards.clock.now();
@@ -188,6 +202,7 @@ impl<A: Actor> Worker<A> {
         for _ in 0..TURNS_PER_POLL * self.members.len() {
             let Some(member) = self.queue.pop_front() else { break };
             self.members[member].is_queued = false;
+            self.members[member].postponements = 0;
             self.members[member].due_us = None;
             let Some(mut guard) = self.lock(shards, member) else { break };
             let Some(reactor) = guard.as_mut() else { continue };
@@ -201,7 +216,7 @@ impl<A: Actor> Worker<A> {
             now = reactor.turn(now, events);
             self.members[member].due_us = reactor.prepare_to_sleep();
             for shard in reactor.take_receivers_on_this_thread() {
-                self.enqueue(shard / self.pool.threads.len());
+                self.enqueue_last(shard / self.pool.threads.len());
             }
             drop_if_stopped(shards, &mut guard);
             self.count_turn(start_us, now.monotonic_us);
