@@ -468,8 +468,8 @@ mod tests {
 
     #[test]
     fn the_same_bytes_arrive_without_sendfile() {
-        let content: Vec<u8> = (0..3_500_000u32).map(|at| (at * 7 / 3) as u8).collect();
-        let range = (1_234, 3_300_000);
+        let content: Vec<u8> = (0..2 * SENDFILE_MAX + 500_000).map(|at| (at * 7 / 3) as u8).collect();
+        let range = (1_234, content.len() - 200_000);
         let expected = [b"before", &content[range.0..range.0 + range.1], b"after"].concat();
         // Make `sendfile` fail as unsupported, on the first call or partway through the range. The peer must still
         // receive all the data.
