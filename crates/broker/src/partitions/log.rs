@@ -10,6 +10,7 @@ use storage::{AppendContext, AppendError, Log, Marker, ProducerRefusal, ReadErro
 use types::{LeaderEpoch, Offset};
 
 use super::append::Appended;
+use super::read::ReadBudget;
 
 /// The batches for a fetch response.
 pub(crate) struct LogRead {
@@ -228,19 +229,21 @@ impl ReplicaLog {
     }
 
     /// Reads from one segment. The result is empty if there are no records below `upper_bound`, or if the
-    /// first batch is larger than `limit` and `at_least_one` is false. Only a replica gets all empty batches.
+    /// first batch is larger than `limit` and the response has records already. Only a replica gets all empty batches.
     pub fn read(
         &mut self,
         offset: Offset,
         limit: u64,
         upper_bound: Offset,
-        at_least_one: bool,
+        budget: ReadBudget,
         is_for_replica: bool,
     ) -> Result<LogRead, ReadError> {
+        let at_least_one = budget.is_unused;
         let read = self.stored.read(offset, limit, upper_bound, at_least_one)?;
         if is_for_replica || !read.may_have_empty_batches {
             let size = read.size();
-            let records = match self.stored.recent_bytes(&read, &self.tails) {
+            let recent = if budget.may_copy() { self.stored.recent_bytes(&read, &self.tails) } else { None };
+            let records = match recent {
                 Some(bytes) => Records::Bytes(bytes.into()),
                 None => read.slice.map_or(Records::Empty, Records::from),
             };

@@ -13,17 +13,22 @@ use super::partition::Partition;
 use super::table::{Partitions, Slot};
 use crate::cluster::Cluster;
 
+/// Only this much of one read of a shard's partitions is copied from their recent batches. The rest stays in the files,
+/// because a client that stops reading would keep the copies in memory.
+const COPIED_BYTES_MAX: u64 = 64 << 10;
+
 /// The number of bytes that may still be added to a response. If the response has no records yet, one batch is added
 /// even if it exceeds the limits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ReadBudget {
     pub bytes_left: u64,
     pub is_unused: bool,
+    pub bytes_taken: u64,
 }
 
 impl ReadBudget {
     pub fn new(bytes_max: i32) -> ReadBudget {
-        ReadBudget { bytes_left: bytes_max.max(0) as u64, is_unused: true }
+        ReadBudget { bytes_left: bytes_max.max(0) as u64, is_unused: true, bytes_taken: 0 }
     }
 
     pub fn limit_for(&self, item: &PartitionFetch) -> u64 {
@@ -33,6 +38,11 @@ impl ReadBudget {
     pub fn take(&mut self, bytes: u64) {
         self.bytes_left = self.bytes_left.saturating_sub(bytes);
         self.is_unused &= bytes == 0;
+        self.bytes_taken += bytes;
+    }
+
+    pub fn may_copy(&self) -> bool {
+        self.bytes_taken < COPIED_BYTES_MAX
     }
 }
 
@@ -130,8 +140,7 @@ impl Partition {
             true => self.log.limit_at_batch_end(offset, limit, upper_bound),
             false => limit,
         };
-        let read =
-            self.log.read(offset, lowered, upper_bound, budget.is_unused, conditions.is_from_replica());
+        let read = self.log.read(offset, lowered, upper_bound, budget, conditions.is_from_replica());
         let read = read.map_err(|error| error.error_code())?;
         outcome.records = read.records;
         outcome.size = read.size;

@@ -69,7 +69,8 @@ impl Broker {
         let is_throttled = has_quota
             && !partition.is_in_sync(NodeId(conditions.replica_id))
             && self.replication.leader_throttle().exceeded_until(now_us).is_some();
-        let available = if is_throttled { ReadBudget { bytes_left: 0, is_unused: false } } else { *budget };
+        let available =
+            if is_throttled { ReadBudget { bytes_left: 0, is_unused: false, ..*budget } } else { *budget };
         let mut effects = FetchEffects::default();
         let now = turn.now;
         let read = self.open_logs().with_files(turn, slot, |partition| {

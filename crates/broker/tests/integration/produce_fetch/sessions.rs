@@ -159,6 +159,22 @@ fn changes_of_several_shards_in_one_turn_share_a_response() {
 }
 
 #[test]
+fn a_response_copies_recent_batches_up_to_a_limit() {
+    let (mut node, mut consumer) = start(Node::new(1));
+    let writer = node.connect(0);
+    // A log keeps batches of a size only after a reader has wanted one.
+    for (size, file_ranges) in [(10, 6), (10, 0), (15_000, 6), (15_000, 1)] {
+        let batches = (0..PARTITIONS).map(|partition| (partition, batch(&[&"a".repeat(size)])));
+        produce(&mut node, writer, "t", batches.collect());
+        consumer.send(&mut node, 60_000);
+        node.run();
+        consumer.receive(&mut node).expect("there are records");
+        assert_eq!(node.file_ranges, file_ranges, "records of {size} bytes");
+    }
+    assert_eq!(consumer.offsets, [4; PARTITIONS as usize]);
+}
+
+#[test]
 fn no_order_of_messages_loses_a_change() {
     for seed in 0..80 {
         let mut random = Random::new(seed);

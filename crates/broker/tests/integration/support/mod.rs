@@ -19,7 +19,7 @@ use platform::memory::MemoryFileSystem;
 use platform::{FileSystem, Random, Time};
 use protocol::messages::create_topics_response::{CreatableTopicResult, CreateTopicsResponse};
 use protocol::records::metadata::*;
-use protocol::{ApiKey, Request, Response};
+use protocol::{ApiKey, Chunk, Request, Response};
 use records::{BatchBuilder, BatchOptions};
 use storage::{LogDirectory, MetaProperties};
 use types::{NodeId, ProducerEpoch, ProducerId, Uuid};
@@ -44,6 +44,8 @@ pub struct Node {
     pub waiting_fetches: u64,
     /// The number of messages that would have woken their receiver.
     pub urgent_messages: usize,
+    /// The number of file ranges in the last response.
+    pub file_ranges: usize,
     /// The bytes that consumers got, summed over the partitions in those metrics.
     pub partition_bytes_out: u64,
     pub silences: usize,
@@ -149,6 +151,7 @@ impl Node {
             muted_until: BTreeMap::new(),
             waiting_fetches: 0,
             urgent_messages: 0,
+            file_ranges: 0,
             partition_bytes_out: 0,
             silences: 0,
             log: Vec::new(),
@@ -469,6 +472,7 @@ impl Node {
         for effect in effects {
             match effect {
                 Effect::Reply { connection, chunks } => {
+                    self.file_ranges = chunks.iter().filter(|chunk| matches!(chunk, Chunk::File(_))).count();
                     self.replies.entry(connection).or_default().push_back(bytes_of(chunks));
                 }
                 Effect::NoReply { .. } => self.silences += 1,
