@@ -62,25 +62,27 @@ pub fn run<A: Actor + Send + 'static>(reactors: Vec<Reactor<A>>, cores: usize) -
     // The shards begin by opening their logs, which is worth all cores.
     let mut pool = start_pool(&shards, limits.cores, None)?;
     let mut period_start_us = clock.now().monotonic_us;
-    let mut has_warned = false;
+    let mut retry_at_us = None;
     while shards.running.load(Ordering::SeqCst) > 0 {
         thread::park_timeout(STALL);
         let now_us = clock.now().monotonic_us;
         let Some(sample) = pool.sample(now_us, now_us - period_start_us) else { continue };
         period_start_us = now_us;
         let wanted = policy::threads_for(limits, &sample);
-        if wanted == pool.threads.len() {
+        if wanted == pool.threads.len() || retry_at_us.is_some_and(|at_us| now_us < at_us) {
             continue;
         }
         match start_pool(&shards, wanted, Some(&pool)) {
             Ok(started) => {
                 pool = started;
-                has_warned = false;
+                retry_at_us = None;
                 tracing::debug!("the shards now run on {}", text::plural(wanted, "thread"));
             }
-            Err(_) if has_warned => {}
             Err(error) => {
-                has_warned = true;
+                // An attempt takes all threads that are left for a moment, so it must be rare.
+                if retry_at_us.replace(now_us + PERIOD_US).is_some() {
+                    continue;
+                }
                 tracing::warn!(
                     "cannot adapt the number of threads to the load: {error}. Raise the limits for threads and open files"
                 );
