@@ -56,6 +56,8 @@ pub struct Opened {
     pub converted_segments: usize,
     /// Why such a segment was left as it is.
     pub conversion_error: Option<String>,
+    /// The base offsets of the segments in the middle of the log that have an index but no `.log` file.
+    pub missing_segments: Vec<Offset>,
 }
 
 /// The files in a partition's directory, by kind.
@@ -96,6 +98,10 @@ impl Log {
             names = self::names(&folder)?;
         }
         let listing = DirectoryListing::of(&names);
+        // A crash during compaction can leave the index of a replaced segment behind.
+        if options.clean || !options.config.compact {
+            opened.missing_segments = listing.missing_segments();
+        }
         let has_file = |name: &str| names.iter().any(|file| file == name);
         let epochs_path = folder.path.join(LEADER_EPOCH);
         let epochs = match has_file(LEADER_EPOCH) {
@@ -221,6 +227,12 @@ impl DirectoryListing {
             }
         }
         listing
+    }
+
+    /// At either end of the log, an index without a segment may come from an interrupted deletion or truncation.
+    fn missing_segments(&self) -> Vec<Offset> {
+        let (Some(first), Some(last)) = (self.logs.first(), self.logs.last()) else { return Vec::new() };
+        self.offset_indexes.range(first..last).filter(|base| !self.logs.contains(base)).copied().collect()
     }
 }
 

@@ -176,3 +176,25 @@ fn no_record_is_missing_below_the_uncertain_offset() {
     }
     assert!(unsure > 10, "{unsure}");
 }
+
+#[test]
+fn a_segment_that_was_deleted_from_the_middle_is_reported() {
+    for (clean, compact, is_reported) in [(true, true, true), (false, false, true), (false, true, false)] {
+        let system = system();
+        let config = LogConfig { compact, ..sizes() };
+        let mut log = create(&system, &sizes());
+        for time in 0..RECORDS {
+            append_records(&mut log, 1, time);
+        }
+        log.close(0).unwrap();
+        let logs: Vec<_> = names(&system).into_iter().filter(|name| name.ends_with(".log")).collect();
+        for name in [&logs[0], &logs[2]] {
+            system.remove_file(format!("/data/t-0/{name}").as_ref()).unwrap();
+        }
+        let recovery_point = Some(Offset(RECORDS));
+        let (_, opened) =
+            Log::open(LogOptions { clean, recovery_point, ..options(&system, &config) }).unwrap();
+        let middle = Offset(logs[2][..20].parse().unwrap());
+        assert_eq!(opened.missing_segments, Vec::from_iter(is_reported.then_some(middle)));
+    }
+}

@@ -76,24 +76,7 @@ impl LogDirectories<'_> {
         }
         match opened {
             Ok((log, opened)) => {
-                if opened.converted_segments > 0 {
-                    let segments = text::plural(opened.converted_segments, "segment");
-                    turn.log(Level::Info, format!("{partition}: converted {segments} to message format 2"));
-                }
-                if let Some(error) = &opened.conversion_error {
-                    let text = format!(
-                        "{partition}: a segment of message format 0 or 1 is unreadable until a later start converts it: {error}"
-                    );
-                    turn.log(Level::Error, text);
-                }
-                if opened.truncated_bytes > 0 || opened.removed_segments > 0 {
-                    let text = format!(
-                        "{partition}: recovery removed {} and {} from the end of the log",
-                        text::plural(opened.truncated_bytes, "byte"),
-                        text::plural(opened.removed_segments, "segment")
-                    );
-                    turn.log(Level::Warning, text);
-                }
+                report(turn, &partition, &opened);
                 if let Some(unsure) = log.first_uncertain_offset() {
                     let text = format!(
                         "{partition}: records are missing at offset {unsure}, because they were compacted or lost \
@@ -184,5 +167,35 @@ impl LogDirectories<'_> {
             None => {}
         }
         partition.is_some()
+    }
+}
+
+/// Logs what was converted, removed or missing when a log was opened.
+fn report(turn: &mut Turn, partition: &TopicPartition, opened: &Opened) {
+    if opened.converted_segments > 0 {
+        let segments = text::plural(opened.converted_segments, "segment");
+        turn.log(Level::Info, format!("{partition}: converted {segments} to message format 2"));
+    }
+    if let Some(error) = &opened.conversion_error {
+        let text = format!(
+            "{partition}: a segment of message format 0 or 1 is unreadable until a later start converts it: {error}"
+        );
+        turn.log(Level::Error, text);
+    }
+    if opened.truncated_bytes > 0 || opened.removed_segments > 0 {
+        let text = format!(
+            "{partition}: recovery removed {} and {} from the end of the log",
+            text::plural(opened.truncated_bytes, "byte"),
+            text::plural(opened.removed_segments, "segment")
+        );
+        turn.log(Level::Warning, text);
+    }
+    if let Some(first) = opened.missing_segments.first() {
+        let text = format!(
+            "{partition}: the log lacks {}, starting at offset {first}. Consumers of this replica skip those records. \
+             Rebuild the replica from an intact one, or restore the topic from a backup",
+            text::plural(opened.missing_segments.len(), "segment file")
+        );
+        turn.log(Level::Error, text);
     }
 }
