@@ -357,6 +357,7 @@ impl Consumer {
             position.lookup = Lookup::Due;
             position.lookup_error = None;
             position.out_of_range = None;
+            position.truncated_to = None;
         }
         self.fetcher.forget(partition);
     }

@@ -34,6 +34,8 @@ pub struct Position {
     pub lookup_error: Option<Error>,
     /// The offset that was out of range, while `auto.offset.reset` looks up the next one.
     pub out_of_range: Option<i64>,
+    /// Where the leader's log diverges, while the position waits for the application to seek.
+    pub truncated_to: Option<i64>,
 }
 
 /// The consumer has left a position because the partition's log no longer has it.
@@ -71,6 +73,22 @@ impl Consumer {
     /// With `auto.offset.reset=none`, `poll` returns an error instead.
     pub fn take_resets(&mut self) -> BTreeMap<TopicPartition, PositionReset> {
         std::mem::take(&mut self.resets)
+    }
+
+    /// The offset from which a new leader has lost records that this consumer has read. With `auto.offset.reset=none`,
+    /// `poll` then fails with `OffsetOutOfRange` until the application seeks, usually to this offset.
+    pub fn truncation_offset(&self, partition: &TopicPartition) -> Option<i64> {
+        self.positions.get(partition)?.truncated_to
+    }
+
+    /// Like `seek`, for an offset that was stored outside the group. With the leader epoch of the last record that was
+    /// read, the consumer detects whether the log has been truncated since.
+    pub fn seek_with_epoch(&mut self, partition: &TopicPartition, offset: i64, leader_epoch: Option<i32>) {
+        self.seek(partition, offset);
+        if let Some(position) = self.positions.get_mut(partition) {
+            position.leader_epoch = leader_epoch;
+            self.fetcher.validate_again(partition);
+        }
     }
 
     /// Handles finished offset lookups, and starts those that are due.
@@ -135,8 +153,10 @@ impl Consumer {
         let Some(reset) = reset_of(self.config.offset_reset) else {
             // After a truncation the position stays, so that each poll fails until the application seeks.
             position.offset = truncated_to.map(|_| offset);
-            if divergence.is_none() {
-                self.fetcher.forget(partition);
+            match divergence {
+                Some(Divergence::Truncated(end)) => position.truncated_to = Some(end),
+                Some(Divergence::Recreated) => {}
+                None => self.fetcher.forget(partition),
             }
             let text = format!("{cause}, and no reset policy is configured");
             return Err(Error::Broker(ErrorCode::OffsetOutOfRange, Some(text)));

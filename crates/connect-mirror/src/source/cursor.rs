@@ -1,18 +1,22 @@
 //! Where the task reads one partition, and what it does when the source no longer has that place: the topic was created
-//! again, or retention has deleted records that were not copied.
+//! again, retention has deleted records that were not copied, or a new leader has lost records that were.
 //!
 //! The consumer has no reset policy of its own, because it would pass over such a gap without a word.
 
 use std::sync::Arc;
 
-use client::{Consumer, EARLIEST, LATEST, OffsetReset, Uuid};
+use client::{Consumer, ConsumerRecord, EARLIEST, LATEST, OffsetReset, Uuid};
 use connect_api::{Gauge, Health, SourceContext, SourceOffset, TopicPartition};
+use serde_json::Value as Json;
 
 use crate::flow::now_ms;
 use crate::positions::OFFSET;
 
 /// The member of a source offset that tells a topic from an earlier one of its name. Java's MirrorMaker ignores it.
 const TOPIC_ID: &str = "topic_id";
+/// The leader epoch and the offset of the last record that was read, which reveal a truncation after a restart.
+const READ_EPOCH: &str = "read_epoch";
+const READ_OFFSET: &str = "read_offset";
 
 /// The time at which `auto.offset.reset` begins to read.
 pub fn reset_time(reset: OffsetReset) -> Option<i64> {
@@ -24,13 +28,20 @@ pub fn reset_time(reset: OffsetReset) -> Option<i64> {
     }
 }
 
+/// The epoch to check a stored offset with. It says nothing once a user has moved the offset ahead, or has removed the
+/// topic's id to continue on another cluster.
+fn stored_epoch(stored: &SourceOffset) -> Option<i32> {
+    let applies = stored.get(TOPIC_ID).is_some() && stored.get_i64(OFFSET)? <= stored.get_i64(READ_OFFSET)?;
+    stored.get_i64(READ_EPOCH).filter(|_| applies)?.try_into().ok()
+}
+
 pub struct Cursor {
     pub partition: TopicPartition,
     /// `None` before the first metadata, and with brokers that have no ids.
     topic_id: Option<Uuid>,
     /// A broker whose metadata is behind may still name this one.
     former_topic_id: Option<Uuid>,
-    /// The members that all source offsets of this topic share.
+    /// The members that the source offsets of one poll share.
     template: Option<SourceOffset>,
     /// The offset of the last copied record, while the stored offset lacks the topic's id.
     last_without_id: Option<i64>,
@@ -75,11 +86,19 @@ impl Cursor {
         };
         let next = last.saturating_add(1);
         self.next = Some(next);
-        consumer.seek(&self.partition, next);
+        consumer.seek_with_epoch(&self.partition, next, stored.as_ref().and_then(stored_epoch));
         match stored.and_then(|stored| stored.get(TOPIC_ID)?.as_str()?.parse().ok()) {
             Some(id) => self.set_topic_id(id),
             None => self.last_without_id = Some(last),
         }
+    }
+
+    /// Must be called with the last polled record, before `offset` is called for any of them.
+    pub fn on_read(&mut self, last: &ConsumerRecord) {
+        let (Some(id), Some(epoch)) = (self.topic_id, last.leader_epoch) else { return };
+        let id = Json::from(id.to_string());
+        let members = [(TOPIC_ID, id), (READ_EPOCH, epoch.into()), (READ_OFFSET, last.offset.into())];
+        self.template = Some(SourceOffset::new(members));
     }
 
     /// The source offset of a record.
@@ -120,6 +139,12 @@ impl Cursor {
 
     /// The consumer has lost the position of some partition. Returns false if it is this one's, and `reset` has no other.
     pub fn on_out_of_range(&mut self, reset: OffsetReset, consumer: &mut Consumer) -> bool {
+        if let Some(offset) = consumer.truncation_offset(&self.partition) {
+            if reset == OffsetReset::None {
+                return false;
+            }
+            self.continue_at_truncation(offset, consumer);
+        }
         if consumer.position(&self.partition).is_some() {
             return true;
         }
@@ -150,6 +175,17 @@ impl Cursor {
         }
     }
 
+    fn continue_at_truncation(&mut self, offset: i64, consumer: &mut Consumer) {
+        let partition = &self.partition;
+        let text = format_args!(
+            "{partition} has lost its records from offset {offset} on. The copy keeps those that it already has, and \
+             gets the records that have taken their offsets after them."
+        );
+        self.report_gap(&format!("shortened {partition}"), text);
+        consumer.seek(partition, offset);
+        self.next = Some(offset);
+    }
+
     fn report_gap(&self, key: &str, text: impl std::fmt::Display) {
         if self.is_dedicated {
             // Without a REST API, an operator could never dismiss a gap.
@@ -167,5 +203,19 @@ impl Cursor {
     fn set_topic_id(&mut self, id: Uuid) {
         self.topic_id = Some(id);
         self.template = Some(SourceOffset::new([(TOPIC_ID, id.to_string())]));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_offset_that_a_user_has_moved_ahead_or_to_another_cluster_has_no_epoch() {
+        let stored = SourceOffset::new([(READ_EPOCH, 3), (READ_OFFSET, 10), (OFFSET, 10)]);
+        assert_eq!(stored_epoch(&stored), None);
+        let stored = stored.with_members(Arc::new(SourceOffset::new([(TOPIC_ID, "a")]).to_json()));
+        let epochs = [9, 10, 11].map(|offset| stored_epoch(&stored.with_number(OFFSET, offset)));
+        assert_eq!(epochs, [Some(3), Some(3), None]);
     }
 }

@@ -156,25 +156,24 @@ impl SourceTask for CopyTask {
         };
         let now = now_ms();
         let mut converted = Vec::with_capacity(records.len());
-        let mut records = records.into_iter().peekable();
+        let mut records = records.into_iter();
         // The consumer returns the same partition again if it has fetched more of it.
         let mut dropped = Vec::new();
-        while let Some(first) = records.peek() {
+        while let Some(first) = records.as_slice().first() {
             let partition = TopicPartition { topic: first.topic.clone(), partition: first.partition };
             let Ok(index) = self.copies.binary_search_by(|copy| copy.cursor.partition.cmp(&partition)) else {
                 records.next();
                 continue;
             };
-            let is_taken = !dropped.contains(&index) && self.check_run(index, first.offset).await;
-            if !is_taken {
+            let count = records.as_slice().iter().take_while(|record| self.copies[index].has(record)).count();
+            if dropped.contains(&index) || !self.check_run(index, first).await {
                 dropped.push(index);
+                records.by_ref().take(count).for_each(drop);
+                continue;
             }
-            let copy = &self.copies[index];
-            while let Some(record) = records.next_if(|record| copy.has(record)) {
-                if is_taken {
-                    converted.push(copy.convert(record, now));
-                }
-            }
+            let copy = &mut self.copies[index];
+            copy.cursor.on_read(&records.as_slice()[count - 1]);
+            converted.extend(records.by_ref().take(count).map(|record| copy.convert(record, now)));
         }
         let mut completed = self.check_cursors();
         if completed.is_empty() {
@@ -242,8 +241,8 @@ impl CopyTask {
         Ok(())
     }
 
-    /// Whether to copy the records of a partition that begin at this offset. Otherwise the consumer has gone back.
-    async fn check_run(&mut self, index: usize, first_offset: i64) -> bool {
+    /// Whether to copy the records of a partition that begin with `first`. Otherwise the consumer has gone back.
+    async fn check_run(&mut self, index: usize, first: &ConsumerRecord) -> bool {
         let cursor = &mut self.copies[index].cursor;
         // The consumer may have dropped the metadata since its fetch.
         let is_same_topic = match timeout(METADATA_TIME_MAX, self.cluster.topic(cursor.topic())).await {
@@ -251,12 +250,12 @@ impl CopyTask {
             // These are the last records of a deleted topic.
             Ok(Err(error)) if error.code() == Some(ErrorCode::UnknownTopicOrPartition) => true,
             _ => {
-                self.consumer.seek(&cursor.partition, first_offset);
+                self.consumer.seek_with_epoch(&cursor.partition, first.offset, first.leader_epoch);
                 return false;
             }
         };
         if is_same_topic {
-            cursor.on_position(first_offset);
+            cursor.on_position(first.offset);
         }
         is_same_topic
     }

@@ -1,6 +1,7 @@
 //! Tests the commands of Kafka Connect, and the worker inside a node.
 
 use super::http::{Http, assert_contains};
+use super::records::{node_with_profile, run};
 use super::user::{Node, User, unused_ports, wait_until};
 
 const CONFIG: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../config");
@@ -115,4 +116,44 @@ fn an_empty_key_leaves_the_login_of_a_secured_node_on() {
         );
     }
     user.expect(0, &format!("{check}authentication.method=NONE"), "http://0.0.0.0:1 without authentication");
+}
+
+#[test]
+fn mirror_maker_continues_where_the_source_has_lost_records() {
+    let user = User::new();
+    let start_source = format!("{NODE} --data a");
+    let source = user.start(&start_source);
+    let port = source.port;
+    let (target, addresses) = node_with_profile(&user, "--connect");
+    let on_source = |line: &str| user.run(0, &format!("{line} --bootstrap-server 127.0.0.1:{port}"));
+    let connectors = |line: &str| run(&user, 0, &format!("barnabas connectors {line}"), "");
+    let copy = |name: &str| run(&user, 0, &format!("barnabas consume {name}.t || true"), "");
+    on_source("barnabas topics create t");
+    on_source("barnabas produce t --value kept");
+    user.run(0, "cp a/t-0/*.log kept");
+    on_source("barnabas produce t --value lost");
+    for name in ["running", "stopped"] {
+        connectors(&format!(
+            "create {name} --config connector.class=MirrorSourceConnector topics=t source.cluster.alias={name} \
+             source.cluster.bootstrap.servers=127.0.0.1:{port} target.cluster.bootstrap.servers={} \
+             replication.factor=1 offset-syncs.topic.replication.factor=1 {{key,value,header}}.converter=ByteArrayConverter",
+            addresses["bootstrap_servers"]
+        ));
+        wait_until(|| copy(name) == "kept\nlost\n");
+    }
+    connectors("stop stopped");
+    wait_until(|| connectors("describe stopped").contains("STOPPED"));
+
+    source.stop();
+    user.run(0, "cp kept a/t-0/*.log");
+    let _source = user.launch(&format!("{start_source} --port {port}"), 2);
+    wait_until(|| user.read("2.out").contains("quickstart-events"));
+    on_source("seq 2 | barnabas produce t");
+    connectors("resume stopped");
+    for name in ["stopped", "running"] {
+        wait_until(|| copy(name).ends_with("2\n"));
+        assert_eq!(copy(name), "kept\nlost\n1\n2\n", "{name}");
+        wait_until(|| connectors(&format!("describe {name}")).contains("lost its records from offset 1 on"));
+    }
+    target.stop();
 }
