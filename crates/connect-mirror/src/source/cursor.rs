@@ -43,8 +43,8 @@ pub struct Cursor {
     former_topic_id: Option<Uuid>,
     /// The members that the source offsets of one poll share.
     template: Option<SourceOffset>,
-    /// The offset of the last copied record, while the stored offset lacks the topic's id.
-    last_without_id: Option<i64>,
+    /// The offset of the last copied record, while the stored offset lacks the topic's id or is beyond a truncation.
+    last_to_store: Option<i64>,
     /// Where the consumer was after the last poll. It stays while the consumer looks for a new place.
     next: Option<i64>,
     /// The time at which the consumer looks for a new place.
@@ -62,7 +62,7 @@ impl Cursor {
             topic_id: None,
             former_topic_id: None,
             template: None,
-            last_without_id: None,
+            last_to_store: None,
             next: None,
             seeking: None,
             missed_offsets,
@@ -89,7 +89,7 @@ impl Cursor {
         consumer.seek_with_epoch(&self.partition, next, stored.as_ref().and_then(stored_epoch));
         match stored.and_then(|stored| stored.get(TOPIC_ID)?.as_str()?.parse().ok()) {
             Some(id) => self.set_topic_id(id),
-            None => self.last_without_id = Some(last),
+            None => self.last_to_store = Some(last),
         }
     }
 
@@ -109,10 +109,10 @@ impl Cursor {
         }
     }
 
-    /// The stored offset with the topic's id, once, if it lacks that. A quiet topic would otherwise never get it.
-    pub fn take_completed_offset(&mut self) -> Option<SourceOffset> {
+    /// The offset that must replace the stored one, once. A quiet topic would otherwise never get it.
+    pub fn take_corrected_offset(&mut self) -> Option<SourceOffset> {
         self.topic_id?;
-        self.last_without_id.take().map(|last| self.offset(last))
+        self.last_to_store.take().map(|last| self.offset(last))
     }
 
     /// Returns false if the topic is a new one. The consumer then reads it from its start.
@@ -132,7 +132,7 @@ impl Cursor {
         );
         self.report_gap(&format!("new topic {topic}"), text);
         self.next = None;
-        self.last_without_id = None;
+        self.last_to_store = None;
         self.seek(EARLIEST, consumer);
         false
     }
@@ -184,6 +184,7 @@ impl Cursor {
         self.report_gap(&format!("shortened {partition}"), text);
         consumer.seek(partition, offset);
         self.next = Some(offset);
+        self.last_to_store = (offset > 0).then(|| offset - 1);
     }
 
     fn report_gap(&self, key: &str, text: impl std::fmt::Display) {

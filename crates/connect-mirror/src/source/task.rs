@@ -175,13 +175,13 @@ impl SourceTask for CopyTask {
             copy.cursor.on_read(&records.as_slice()[count - 1]);
             converted.extend(records.by_ref().take(count).map(|record| copy.convert(record, now)));
         }
-        let mut completed = self.check_cursors();
-        if completed.is_empty() {
+        let mut corrected = self.check_cursors();
+        if corrected.is_empty() {
             return Ok(converted);
         }
         // These offsets lie before the records.
-        completed.append(&mut converted);
-        Ok(completed)
+        corrected.append(&mut converted);
+        Ok(corrected)
     }
 
     fn acknowledged(&mut self, acknowledgement: Acknowledgement<'_>) {
@@ -229,10 +229,14 @@ impl CopyTask {
                 cursor.check_topic(topic.id, &mut self.consumer);
             }
             if !cursor.on_out_of_range(self.reset, &mut self.consumer) {
+                let partition = &cursor.partition;
+                let cause = match self.consumer.truncation_offset(partition) {
+                    Some(offset) => format!("has lost its records from offset {offset} on"),
+                    None => "no longer has the next record to copy".to_owned(),
+                };
                 let text = format!(
-                    "{} no longer has the next record to copy, and auto.offset.reset is none. Set the connector's offset \
-                     or that key, and restart the task.",
-                    cursor.partition
+                    "{partition} {cause}, and auto.offset.reset is none. Set the connector's offset or that key, and \
+                     restart the task."
                 );
                 // A partition that has become shorter grows again, and a restart would then skip its new records.
                 return Err(Error::failed(text).permanent());
@@ -262,16 +266,16 @@ impl CopyTask {
 
     /// Follows the partitions that have no records too. Returns the offsets that must be stored again.
     fn check_cursors(&mut self) -> Vec<SourceRecord> {
-        let mut completed = Vec::new();
+        let mut corrected = Vec::new();
         for PartitionCopy { cursor, source_partition, .. } in &mut self.copies {
             let Some(topic) = self.cluster.known_topic(cursor.topic()) else { continue };
             cursor.check_topic(topic.id, &mut self.consumer);
             if let Some(position) = self.consumer.position(&cursor.partition) {
                 cursor.on_position(position);
             }
-            let offset = cursor.take_completed_offset();
-            completed.extend(offset.map(|offset| SourceRecord::offset_only(source_partition, offset)));
+            let offset = cursor.take_corrected_offset();
+            corrected.extend(offset.map(|offset| SourceRecord::offset_only(source_partition, offset)));
         }
-        completed
+        corrected
     }
 }

@@ -124,7 +124,8 @@ fn mirror_maker_continues_where_the_source_has_lost_records() {
     let start_source = format!("{NODE} --data a");
     let source = user.start(&start_source);
     let port = source.port;
-    let (target, addresses) = node_with_profile(&user, "--connect");
+    let (target, addresses) =
+        node_with_profile(&user, "--connect --override connect.offset.flush.interval.ms=100");
     let on_source = |line: &str| user.run(0, &format!("{line} --bootstrap-server 127.0.0.1:{port}"));
     let connectors = |line: &str| run(&user, 0, &format!("barnabas connectors {line}"), "");
     let copy = |name: &str| run(&user, 0, &format!("barnabas consume {name}.t || true"), "");
@@ -148,6 +149,9 @@ fn mirror_maker_continues_where_the_source_has_lost_records() {
     user.run(0, "cp kept a/t-0/*.log");
     let _source = user.launch(&format!("{start_source} --port {port}"), 2);
     wait_until(|| user.read("2.out").contains("quickstart-events"));
+    // Without a new offset, each restart of the task would repeat the warning.
+    let offsets = format!("{}/connectors/running/offsets", addresses["connect"].as_str().unwrap());
+    wait_until(|| Http::default().get(&offsets).contains(r#""offset":0"#));
     on_source("seq 2 | barnabas produce t");
     connectors("resume stopped");
     for name in ["stopped", "running"] {
