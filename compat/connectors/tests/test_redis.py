@@ -6,8 +6,9 @@ import time
 
 import pytest
 
+from harness.kafka import Kafka
 from harness.process import free_port, until
-from harness.worker import BYTES, JSON, STRING
+from harness.worker import BYTES, JSON, STRING, Worker
 from systems.redis import Redis
 from systems.sql import KEEPS_NULLS, NULL_WITH_DEFAULT
 
@@ -342,3 +343,23 @@ def test_the_source_needs_neither_xclaim_nor_xinfo(worker, kafka, server, redis,
     worker.put(name, source(server, name, {"redis.uri": uri, "redis.stream.claim.idle": 1000}))
     kafka.records(name, 1, seconds=30)
     assert not worker.complaints(name)
+
+
+def test_a_stopped_sink_continues_where_its_topic_has_lost_records(folder, server, redis, name):
+    with Kafka(folder / "kafka") as kafka, Worker(folder / "worker", kafka, name) as worker:
+        node = kafka.nodes[0]
+        kafka.produce(name, [("kept", "1")])
+        segment = next(node.folder.glob(f"data/{name}-0/*.log"))
+        kept = segment.read_bytes()
+        kafka.produce(name, [("lost", "1")])
+        worker.put(name, sink(server, name, "STRING"))
+        wait_for_offset(redis, name, 2)
+        worker.stop_connector(name)
+        node.stop()
+        segment.write_bytes(kept)
+        node.start()
+        kafka.produce(name, [("a", "1"), ("b", "1")])
+        worker.resume(name)
+        wait_for_offset(redis, name, 3)
+        assert redis.mget(f"{name}:a", f"{name}:b") == [b"1", b"1"]
+        worker.warning(name, "reading continues at 1")

@@ -42,8 +42,8 @@ impl Sink<'_> {
         }
         let offsets = self.progress.to_commit(&wanted, &read);
         let committed = |(partition, offset): (&TopicPartition, &i64)| {
-            let leader_epoch =
-                positions.get(partition).filter(|at| at.offset == *offset).and_then(|at| at.leader_epoch);
+            // The epoch of a later record reveals a truncation too.
+            let leader_epoch = positions.get(partition).and_then(|at| at.leader_epoch);
             (partition.clone(), Committed { offset: *offset, leader_epoch, metadata: String::new() })
         };
         if offsets.is_empty() {

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{
-    Admin, Cluster, EARLIEST, Error, IsolationLevel, LATEST, LogEvents, OffsetReset, PositionReset,
-    TopicPartition, list_offsets,
+    Admin, Cluster, Committed, EARLIEST, Error, IsolationLevel, LATEST, LogEvents, OffsetReset,
+    PositionReset, TopicPartition, list_offsets,
 };
 use connect_api::{Health, Record, Schema, SinkOffsets};
 use tokio::time::{Instant, timeout};
@@ -34,7 +34,7 @@ pub struct Gaps<'a> {
     /// The number of deleted offsets that this run has skipped in each topic.
     skipped: BTreeMap<Arc<str>, i64>,
     /// The group's offsets at the last check.
-    committed: SinkOffsets,
+    committed: BTreeMap<TopicPartition, Committed>,
     /// Where the sink has first passed compacted records since `compaction_checked`.
     compacted: SinkOffsets,
     compaction_checked: Option<Instant>,
@@ -53,7 +53,7 @@ impl<'a> Gaps<'a> {
             cluster,
             offset_reset,
             skipped: BTreeMap::new(),
-            committed: SinkOffsets::new(),
+            committed: BTreeMap::new(),
             compacted: SinkOffsets::new(),
             compaction_checked: None,
             grown: BTreeSet::new(),
@@ -65,7 +65,7 @@ impl<'a> Gaps<'a> {
         let topic = &partition.topic;
         let PositionReset { from, to, .. } = *reset;
         // A sink's own offset can be behind the group's, because of transaction markers and filtered records.
-        let is_read = self.committed.remove(partition) >= Some(to);
+        let is_read = self.committed.remove(partition).is_some_and(|committed| committed.offset >= to);
         if reset.is_topic_recreated {
             self.report_recreated(topic);
         } else if to > from && !is_read {
@@ -90,6 +90,11 @@ impl<'a> Gaps<'a> {
                 ),
             );
         }
+    }
+
+    /// The leader epoch of the group's last commit, if that commit has reached `offset`.
+    pub fn committed_epoch(&self, partition: &TopicPartition, offset: i64) -> Option<i32> {
+        self.committed.get(partition).filter(|committed| offset <= committed.offset)?.leader_epoch
     }
 
     fn report_recreated(&self, topic: &str) {
@@ -189,7 +194,7 @@ impl<'a> Gaps<'a> {
             }
             self.run.remember(name, current);
         }
-        self.committed = committed.into_iter().map(|(partition, at)| (partition, at.offset)).collect();
+        self.committed = committed;
         Ok(outdated)
     }
 

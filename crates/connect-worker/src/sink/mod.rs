@@ -285,7 +285,7 @@ impl<'a> Sink<'a> {
         }
         match instance.until_stop(Box::pin(self.gaps.check(self.unchecked.clone()))).await {
             None => {}
-            Some(Ok(None)) => self.unchecked.clear(),
+            Some(Ok(None)) => self.finish_check(),
             Some(Ok(Some(partition))) => {
                 return Err(Error::failed(format_args!(
                     "The topic of {partition} was recreated, but the sink has stored an offset of the old topic, and would \
@@ -305,6 +305,18 @@ impl<'a> Sink<'a> {
             }
         }
         Ok(())
+    }
+
+    /// An offset that the sink has stored itself has no leader epoch, which the consumer needs to detect a truncation.
+    fn finish_check(&mut self) {
+        for (partition, chosen) in std::mem::take(&mut self.unchecked) {
+            if chosen.is_some()
+                && let Some(offset) = self.consumer.position(&partition)
+            {
+                let epoch = self.gaps.committed_epoch(&partition, offset);
+                self.consumer.seek_with_epoch(&partition, offset, epoch);
+            }
+        }
     }
 
     async fn poll(&mut self, wait: Duration) -> Result<Vec<ConsumerRecord>> {
