@@ -38,7 +38,7 @@ pub fn start(
     if existing.is_empty() {
         let count = count.unwrap_or(DEFAULT_COUNT);
         let port = port.map_or_else(|| choose_port(DEFAULT_PORT, count), Ok)?;
-        check_ports((0..count * 2).filter_map(|at| port.checked_add(at)))?;
+        check_ports((0..count * 2).filter_map(|at| port.checked_add(at)), is_secure)?;
         if is_secure {
             secure::create(&Plan::new(folder.path(), &["localhost".to_owned()], Some(count), port)?)?;
         } else {
@@ -66,7 +66,8 @@ pub fn start(
         }
     }
     let stopped = nodes.iter().filter(|node| folder.running_pid(node.id).is_none());
-    check_ports(stopped.flat_map(|node| [node.port, node.port.saturating_add(1)]))?;
+    let ports = stopped.flat_map(|node| [node.port, node.port.saturating_add(1)]);
+    check_ports(ports, folder.command_config().is_some())?;
     let mut launched = BTreeMap::new();
     let outcome = launch_and_wait(folder, &nodes, &mut launched);
     if outcome.is_err() {
@@ -142,14 +143,15 @@ fn try_port(port: u16) -> std::io::Result<()> {
 
 /// Fails if another program listens on one of the ports. Otherwise the nodes would exit, and the other program could
 /// answer in their place. A node that was just killed gets a moment to release its ports.
-fn check_ports(ports: impl Iterator<Item = u16>) -> Result<()> {
+fn check_ports(ports: impl Iterator<Item = u16>, is_secure: bool) -> Result<()> {
+    let secure = if is_secure { " --secure" } else { "" };
     let end = Instant::now() + PORT_TIMEOUT;
     for port in ports {
         while let Err(error) = try_port(port) {
             if error.kind() != ErrorKind::AddrInUse || Instant::now() > end {
                 bail!(
                     "port {port} is not free: {error}. Stop the node or program that uses it, or create the cluster with \
-                     other ports: barnabas cluster start --folder OTHER --port 19092"
+                     other ports: barnabas cluster start{secure} --folder OTHER --port 19092"
                 );
             }
             thread::sleep(Duration::from_millis(50));
@@ -291,10 +293,11 @@ mod tests {
     fn ports_that_are_in_use_are_refused() {
         let other = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = other.local_addr().unwrap().port();
-        let refused = check_ports([port].into_iter()).unwrap_err().to_string();
+        let refused = check_ports([port].into_iter(), true).unwrap_err().to_string();
         assert!(refused.starts_with(&format!("port {port} is not free")), "{refused}");
+        assert!(refused.contains("start --secure --folder"), "{refused}");
         drop(other);
-        check_ports([port].into_iter()).unwrap();
+        check_ports([port].into_iter(), true).unwrap();
     }
 
     #[test]
