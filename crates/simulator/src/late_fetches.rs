@@ -26,13 +26,15 @@ impl World {
 
     /// Delays a fetch that a node is about to send on this connection, if a fault is currently making its fetches late.
     pub fn maybe_delay_fetch(&mut self, connection: u64, machine: MachineIndex) {
+        // A fetch returns at most one segment, and a leader with tiny segments can roll faster than a slow follower fetches.
+        let must_catch_up = self.is_late_in_rolling_restart(machine);
         let Some(link) = self.network.links.get_mut(&connection) else { return };
         if let Some(until) = self.network.late_fetches.get(&(machine, link.listener)) {
             link.arrival_at_server(*until);
         }
         // Otherwise a follower has each record within a millisecond, and no change of leaders could lose one.
         let is_slow = self.network.has_slow_followers && (!self.model.faults_ended || self.rolling.is_some());
-        if is_slow && link.listener == CLIENTS {
+        if is_slow && !must_catch_up && link.listener == CLIENTS {
             link.arrival_at_server(self.now + SECOND / 8);
             self.model.skip_response_times_until(self.now + SECOND);
         }

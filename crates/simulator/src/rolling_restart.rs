@@ -67,6 +67,14 @@ impl World {
         self.now < 60 * SECOND && self.machines[..self.model.nodes].iter().any(|machine| !machine.serves())
     }
 
+    /// Whether this node has used half of its time to get back in sync.
+    pub fn is_late_in_rolling_restart(&self, machine: MachineIndex) -> bool {
+        let Some(RollingRestart { turn: Some(turn), is_without_faults: true, .. }) = &self.rolling else {
+            return false;
+        };
+        turn.machine == machine && self.now - turn.since > TURN_MAX / 2
+    }
+
     /// Checks the progress, and restarts the next node if it is time.
     pub fn check_rolling_restart(&mut self) {
         let Some(mut rolling) = self.rolling.take() else { return };
