@@ -344,6 +344,21 @@ fn an_empty_group_is_reset_and_deleted() {
 }
 
 #[test]
+fn a_group_that_is_ahead_of_the_log_is_reported() {
+    for (offset, is_reported) in [(1, false), (2, true)] {
+        let mut case = Case::new(1, &[]);
+        case.produce(0, batch(&["x"]));
+        case.beat("a", -1);
+        assert_eq!(case.alter(offset), 0);
+        let mut a = case.consumer("a", 0);
+        case.send(&mut a, 9, &[]);
+        case.node.pass(1_000);
+        let warning = format!("t-0: share group g is at offset {offset}, but the log ends at 1");
+        assert_eq!(case.node.log.iter().any(|line| line.contains(&warning)), is_reported);
+    }
+}
+
+#[test]
 fn a_reset_takes_effect_although_an_old_session_is_open() {
     let mut case = Case::new(1, &[]);
     case.produce(0, batch(&["x"]));

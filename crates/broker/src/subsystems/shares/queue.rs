@@ -122,6 +122,23 @@ impl Queue {
         })
     }
 
+    /// The stored state has no leader epochs for its offsets, so a truncation shows only until the log has grown again.
+    fn warn_if_ahead_of_log(&self, turn: &mut Turn, partition: &Partition) {
+        let Some(records) = &self.records else { return };
+        let state_end = records.start_offset().saturating_add(records.sizes().in_flight);
+        let log_end = partition.log.log_end_offset().0;
+        if state_end > log_end {
+            let text = format!(
+                "{}: share group {} is at offset {state_end}, but the log ends at {log_end}, so the group can skip \
+                 new records. If the partition has lost records, stop the group's consumers and move it to before the \
+                 loss with kafka-share-groups.sh --reset-offsets --to-datetime",
+                partition.name(),
+                self.group
+            );
+            turn.log(Level::Warning, text);
+        }
+    }
+
     fn rpc(&self, turn: &Turn, operation: Operation, purpose: Purpose) -> Rpc {
         Rpc::new(turn, self.group.clone(), self.id, Ask::State(operation), purpose)
     }
@@ -422,6 +439,9 @@ impl Shares {
                 let (settings, now_us) = (queue.config.settings, turn.now.monotonic_us);
                 queue.records = (stored.start_offset >= 0)
                     .then(|| SharePartition::load(settings, stored.start_offset, &stored.batches, now_us));
+                if let Some(partition) = logs.partitions.get(&queue.id) {
+                    queue.warn_if_ahead_of_log(turn, partition);
+                }
             }
             (error, _) => {
                 let error = self
