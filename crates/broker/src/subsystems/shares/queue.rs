@@ -127,7 +127,7 @@ impl Queue {
         let Some(records) = &self.records else { return };
         let state_end = records.start_offset().saturating_add(records.sizes().in_flight);
         let log_end = partition.log.log_end_offset().0;
-        if state_end > log_end {
+        if state_end > log_end && partition.replica.is_leader() {
             let text = format!(
                 "{}: share group {} is at offset {state_end}, but the log ends at {log_end}, so the group can skip \
                  new records. If the partition has lost records, stop the group's consumers and move it to before the \
