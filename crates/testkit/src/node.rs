@@ -1,5 +1,6 @@
 //! A whole node on threads of the test's process.
 
+use std::path::Path;
 use std::sync::{Arc, mpsc};
 use std::thread::JoinHandle;
 
@@ -15,7 +16,8 @@ pub struct TestNode {
     handle: Arc<NodeHandle>,
     thread: Option<JoinHandle<()>>,
     is_secured: bool,
-    _folder: TempDir,
+    configuration: Arc<ConfigurationValues>,
+    folder: TempDir,
 }
 
 impl TestNode {
@@ -60,17 +62,23 @@ impl TestNode {
             given.add_override(&format!("{key}={value}")).unwrap();
         }
         given.resolve().unwrap();
-        let (send_handle, handles) = mpsc::channel();
-        let (send_ready, ready) = mpsc::channel();
-        let thread = std::thread::spawn(move || {
-            let services = |handle: &Arc<NodeHandle>| {
-                send_handle.send(Arc::clone(handle)).unwrap();
-                Ok(Vec::new())
-            };
-            server::node::run_as_guest(&given, &services, &|| send_ready.send(()).unwrap()).unwrap();
-        });
-        ready.recv().expect("the node starts");
-        TestNode { handle: handles.recv().unwrap(), thread: Some(thread), is_secured: false, _folder: folder }
+        let configuration = Arc::new(given);
+        let (handle, thread) = spawn(Arc::clone(&configuration));
+        TestNode { handle, thread: Some(thread), is_secured: false, configuration, folder }
+    }
+
+    /// Stops the node, calls `while_down` with its data directory, and starts it on the same ports.
+    pub fn restart(&mut self, while_down: impl FnOnce(&Path)) {
+        self.stop();
+        while_down(self.folder.path());
+        let (handle, thread) = spawn(Arc::clone(&self.configuration));
+        self.handle = handle;
+        self.thread = Some(thread);
+    }
+
+    fn stop(&mut self) {
+        self.handle.stop();
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 
     /// `host:port`.
@@ -115,7 +123,21 @@ impl TestNode {
 
 impl Drop for TestNode {
     fn drop(&mut self) {
-        self.handle.stop();
-        let _ = self.thread.take().map(JoinHandle::join);
+        self.stop();
     }
+}
+
+/// Returns when the node is ready.
+fn spawn(given: Arc<ConfigurationValues>) -> (Arc<NodeHandle>, JoinHandle<()>) {
+    let (send_handle, handles) = mpsc::channel();
+    let (send_ready, ready) = mpsc::channel();
+    let thread = std::thread::spawn(move || {
+        let services = |handle: &Arc<NodeHandle>| {
+            send_handle.send(Arc::clone(handle)).unwrap();
+            Ok(Vec::new())
+        };
+        server::node::run_as_guest(&given, &services, &|| send_ready.send(()).unwrap()).unwrap();
+    });
+    ready.recv().expect("the node starts");
+    (handles.recv().unwrap(), thread)
 }

@@ -57,6 +57,8 @@ pub struct PartitionReader {
 struct Cursor {
     /// The offset after the records that the application has got.
     position: i64,
+    /// The leader epoch of the batch before `position`.
+    position_epoch: Option<i32>,
     /// The offset after the data in `queue`.
     fetch_offset: i64,
     /// The leader epoch of the batch before `fetch_offset`.
@@ -92,9 +94,27 @@ impl PartitionReader {
 
     /// Starts to read a partition at this offset, or moves there.
     pub fn read_from(&mut self, partition: &TopicPartition, offset: i64) {
-        let cursor = Cursor { position: offset, fetch_offset: offset, ..Cursor::default() };
+        self.read_from_with_epoch(partition, offset, None);
+    }
+
+    /// Like `read_from`, for a stored `position` and its `leader_epoch`. The reader then detects whether the log has
+    /// been truncated since.
+    pub fn read_from_with_epoch(
+        &mut self,
+        partition: &TopicPartition,
+        offset: i64,
+        leader_epoch: Option<i32>,
+    ) {
+        let cursor = Cursor {
+            position: offset,
+            position_epoch: leader_epoch,
+            fetch_offset: offset,
+            last_epoch: leader_epoch,
+            ..Cursor::default()
+        };
         self.cursors.insert(partition.clone(), cursor);
         self.fetcher.forget(partition);
+        self.fetcher.validate_again(partition);
         self.fetcher.interrupt(SHORT_WAIT);
         self.refreshed = None;
     }
@@ -118,6 +138,11 @@ impl PartitionReader {
         self.cursors.get(partition).map(|cursor| cursor.position)
     }
 
+    /// The leader epoch of the batch before `position`, which may be a transaction marker.
+    pub fn leader_epoch(&self, partition: &TopicPartition) -> Option<i32> {
+        self.cursors.get(partition)?.position_epoch
+    }
+
     /// The distance from `position` to the end of the partition, as of the last response. The end is the last stable
     /// offset with `read_committed`, and the high watermark otherwise. `None` before the first response.
     pub fn lag(&self, partition: &TopicPartition) -> Option<i64> {
@@ -131,26 +156,34 @@ impl PartitionReader {
         let mut found = Vec::new();
         let Some(cursor) = self.cursors.get_mut(partition) else { return Ok(found) };
         let mut position = cursor.position;
+        let mut position_epoch = cursor.position_epoch;
         while found.len() < self.config.max_poll_records
             && let Some(fetched) = cursor.queue.front_mut()
         {
             match fetched.next(position) {
-                Ok(Some((records, next))) if found.is_empty() => (found, position) = (records, next),
                 Ok(Some((mut records, next))) => {
-                    found.append(&mut records);
-                    position = next;
+                    if found.is_empty() {
+                        found = records;
+                    } else {
+                        found.append(&mut records);
+                    }
+                    if next > position {
+                        position = next;
+                        position_epoch = fetched.leader_epoch;
+                    }
                 }
                 Ok(None) => drop(cursor.queue.pop_front()),
                 Err(error) => {
                     // Fetch everything again, so that a caller that goes on misses no record.
                     cursor.queue.clear();
                     cursor.fetch_offset = cursor.position;
-                    cursor.last_epoch = None;
+                    cursor.last_epoch = cursor.position_epoch;
                     return Err(error);
                 }
             }
         }
         cursor.position = position;
+        cursor.position_epoch = position_epoch;
         Ok(found)
     }
 

@@ -2,13 +2,15 @@
 //! the check, the client would skip the records that have taken their offsets.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use protocol::messages::OffsetForLeaderEpochRequest;
 use protocol::messages::offset_for_leader_epoch_request::{OffsetForLeaderPartition, OffsetForLeaderTopic};
 use protocol::{ApiKey, ErrorCode, Str};
 use types::TopicPartition;
 
-use crate::{Connection, Error};
+use crate::cluster::Role;
+use crate::{Cluster, Committed, Connection, Error};
 
 /// Older versions need a right on the cluster.
 const VERSION_MIN: i16 = 3;
@@ -67,6 +69,36 @@ pub async fn validate(
         }
     }
     Ok(verdicts)
+}
+
+impl Cluster {
+    /// The offset from which the partition's leader has lost records that were read before this commit. `None` if it
+    /// has them all, or if the commit has no leader epoch. Makes one attempt.
+    pub async fn truncation_offset(
+        &self,
+        partition: &TopicPartition,
+        committed: &Committed,
+    ) -> Result<Option<i64>, Error> {
+        let Some(last_epoch) = committed.leader_epoch else { return Ok(None) };
+        let unavailable = || Error::Broker(ErrorCode::LeaderNotAvailable, None);
+        self.refresh(Some(&[&*partition.topic])).await?;
+        let topic = self.known_topic(&partition.topic).ok_or_else(unavailable)?;
+        let state = topic.partition(partition.partition).ok_or_else(unavailable)?;
+        let leader = state.leader.ok_or_else(unavailable)?;
+        if last_epoch >= state.leader_epoch {
+            return Ok(None);
+        }
+        let position =
+            Unvalidated { offset: committed.offset, last_epoch, current_epoch: state.leader_epoch };
+        let positions = &BTreeMap::from([(partition.clone(), position)]);
+        let ask = |connection: Connection| async move { validate(&connection, positions).await };
+        let roles = [(partition.clone(), Role::Leader)].into();
+        match self.ask_replica(leader, roles, Duration::ZERO, ask).await?.remove(partition) {
+            Some(Verdict::Valid) => Ok(None),
+            Some(Verdict::Truncated(offset)) => Ok(Some(offset)),
+            Some(Verdict::Retry) | None => Err(unavailable()),
+        }
+    }
 }
 
 /// Why a position is not in the leader's log, although the log may have that offset.

@@ -20,6 +20,13 @@ pub struct Input {
     pub committed: Option<(i64, String)>,
 }
 
+impl Input {
+    /// Whether a task has written this metadata of a committed offset, in Rust or on the JVM.
+    pub fn is_task_metadata(metadata: &str) -> bool {
+        offset_metadata::decode(metadata).is_some()
+    }
+}
+
 pub(super) struct Queue {
     pub partition: TopicPartition,
     slot: usize,

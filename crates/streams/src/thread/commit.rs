@@ -125,6 +125,13 @@ impl Thread {
                     Committed { offset: one.offset, leader_epoch: one.leader_epoch, metadata: one.metadata },
                 )
             }));
+            for (partition, committed) in &mut slot.offsets {
+                // The task sees only records. After a new leader's transaction marker, the epoch of the last record
+                // would look like a truncation to the task's next owner.
+                if self.inputs.position(partition) == Some(committed.offset) {
+                    committed.leader_epoch = self.inputs.leader_epoch(partition);
+                }
+            }
             // Offsets that have not changed are committed too. Only a commit of offsets makes the coordinator check
             // that the task is still ours, and a punctuator can write without reading.
             offsets.extend(slot.offsets.clone());

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use client::{Cluster, Committed, EARLIEST, Error, GroupOffsets, LATEST, OffsetReset, TopicPartition, Uuid};
+use streams_topology::Input;
 
 use crate::instance::Shared;
 use crate::lookups;
@@ -46,16 +47,19 @@ impl Question {
         let reused =
             self.changelogs.iter().filter(|(_, is_source)| *is_source).map(|(partition, _)| partition);
         let wanted = Vec::from_iter(self.inputs.iter().chain(reused).cloned().collect::<BTreeSet<_>>());
-        let committed = match wanted.is_empty() {
+        let mut committed = match wanted.is_empty() {
             true => BTreeMap::new(),
             false => self.committed(&wanted).await?,
         };
+        let mut positions = BTreeMap::new();
+        for (partition, committed) in &mut committed {
+            positions.insert(partition.clone(), self.validate(partition, committed).await?);
+        }
         let usable =
-            |input: &TopicPartition| committed.get(input).filter(|_| !self.out_of_range.contains(input));
+            |input: &TopicPartition| positions.get(input).filter(|_| !self.out_of_range.contains(input));
         let resets = self.reset(self.inputs.iter().filter(|input| usable(input).is_none())).await?;
         let start = |input: &TopicPartition| {
-            let offset =
-                usable(input).map(|committed| committed.offset).or_else(|| resets.get(input).copied())?;
+            let offset = *usable(input).or_else(|| resets.get(input))?;
             Some((input.clone(), (offset, committed.get(input).cloned())))
         };
         let partitions = || self.changelogs.iter().map(|(partition, _)| partition);
@@ -64,8 +68,7 @@ impl Question {
         let ends = lookups::offsets(&self.cluster, partitions(), LATEST).await?;
         let log = |(partition, is_source): &(TopicPartition, bool)| {
             let (start, end) = (starts[partition], ends[partition]);
-            let limit =
-                is_source.then(|| committed.get(partition).map_or(start, |committed| committed.offset));
+            let limit = is_source.then(|| positions.get(partition).copied().unwrap_or(start));
             (partition.clone(), (Log { start, end, limit }, ids[partition]))
         };
         Ok(Answer {
@@ -85,6 +88,37 @@ impl Question {
             return Err(error);
         }
         self.group.committed(partitions).await
+    }
+
+    /// Returns the committed offset, or an earlier one if the input has lost records since. This comes before the
+    /// restore, because a table must not get the replacing records from its source topic before the task processes them.
+    /// The commit keeps its leader epoch only if the reader should start with it.
+    async fn validate(&self, input: &TopicPartition, committed: &mut Committed) -> Result<i64, Error> {
+        // Some tools reset an offset and leave an old epoch, which would move the task far back.
+        let is_own = Input::is_task_metadata(&committed.metadata);
+        if !is_own || !self.inputs.contains(input) || self.out_of_range.contains(input) {
+            committed.leader_epoch = None;
+        }
+        // An input without a leader must not hold up the task. The reader checks again before it fetches.
+        let Ok(Some(first_lost)) = self.cluster.truncation_offset(input, committed).await else {
+            return Ok(committed.offset);
+        };
+        let cause = format!(
+            "Truncation detected for partition {input} at offset {}: the leader has lost the records from offset \
+             {first_lost} on",
+            committed.offset
+        );
+        // Only an offset that is out of range is fatal. Up to 0.3.0, a commit after a marker could have too low an epoch.
+        if matches!(self.shared.offset_reset(&input.topic), OffsetReset::None)
+            && lookups::offsets(&self.cluster, [input], LATEST).await?[input] < committed.offset
+        {
+            return Err(Error::Config(format!(
+                "{cause}, and the offset reset policy is none. Set the offset with kafka-streams-application-reset.sh."
+            )));
+        }
+        tracing::warn!("{cause}. The task continues there.");
+        committed.leader_epoch = None;
+        Ok(first_lost)
     }
 
     /// The offsets at which these inputs start by their reset policy.

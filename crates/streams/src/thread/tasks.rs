@@ -224,8 +224,9 @@ impl Thread {
         task.start(slot.starts.iter().map(input).collect(), wall_ms())?;
         slot.offsets.clear();
         for (partition, (offset, committed)) in std::mem::take(&mut slot.starts) {
+            let leader_epoch = committed.as_ref().and_then(|committed| committed.leader_epoch);
             slot.offsets.extend(committed.map(|committed| (partition.clone(), committed)));
-            self.inputs.read_from(&partition, offset);
+            self.inputs.read_from_with_epoch(&partition, offset, leader_epoch);
             task.set_position(&partition, offset, None);
         }
         claim.set_running(true);

@@ -8,4 +8,5 @@ mod queries;
 mod security;
 mod setup;
 mod sources;
+mod truncation;
 mod word_count;

@@ -31,7 +31,7 @@ pub struct Setup {
     pub cluster: Cluster,
     pub runtime: Runtime,
     folder: TempDir,
-    node: TestNode,
+    pub node: TestNode,
     /// How often each word was written by `write_words`.
     words: BTreeMap<String, i64>,
 }
