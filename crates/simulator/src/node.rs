@@ -159,6 +159,8 @@ pub struct Node {
     /// For each actor, the time at which its disk worker will have finished all queued jobs.
     pub disk_free: Vec<u64>,
     pub is_stopping: bool,
+    /// The handover of the leaderships is over, and the shards are told to stop.
+    pub has_left: bool,
     /// Shards that have stopped.
     pub stopped: BTreeSet<usize>,
     /// True if a disk fault has happened since the node started.
@@ -361,6 +363,7 @@ impl Machine {
             pairs: BTreeMap::new(),
             disk_free: vec![0; actors],
             is_stopping: false,
+            has_left: false,
             stopped: BTreeSet::new(),
             disk_failed: false,
             watcher: Default::default(),

@@ -69,7 +69,9 @@ impl World {
             }
         }
         let target = &self.machines[machine];
-        let listens = if listener == CLIENTS { target.serves() } else { target.node.is_some() };
+        // Like the real server, a stopping node accepts its followers until it has handed over its partitions.
+        let accepts_followers = target.node.as_ref().is_some_and(|node| node.is_ready && !node.has_left);
+        let listens = if listener == CLIENTS { accepts_followers } else { target.node.is_some() };
         if !listens || !target.has_listener(listener) {
             return self.schedule_in_node(delay, from, dialer.actor, fails);
         }

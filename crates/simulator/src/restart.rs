@@ -374,6 +374,9 @@ impl World {
 
     /// Stops the shards of a node; the quorum stops after them.
     pub fn stop_shards(&mut self, machine: MachineIndex) {
+        if let Some(node) = &mut self.machines[machine].node {
+            node.has_left = true;
+        }
         for actor in 1..=usize::from(self.machines[machine].shards) {
             let after = self.draws.node.below(500);
             self.schedule_in_node(after, machine, actor, NodeEvent::Shutdown);

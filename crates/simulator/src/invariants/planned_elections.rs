@@ -106,11 +106,7 @@ impl World {
             "election"
         } else if broker.is_active() && !after.replicas.contains(&old) && !before.adding.contains(&old) {
             "reassignment"
-        } else if broker.in_controlled_shutdown
-            && self.model.faults_ended
-            && self.now > self.model.settled_at
-            // A leader without a follower in sync stops at its deadline, and logs the records at risk.
-            && before.in_sync.contains(&new)
+        } else if broker.in_controlled_shutdown && self.model.faults_ended && self.now > self.model.settled_at
         {
             "shutdown"
         } else {
