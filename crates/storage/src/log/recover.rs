@@ -31,17 +31,17 @@ impl Log {
             // Everything was synced, whatever the checkpoint says.
             self.recovery_point = Offset(i64::MAX);
             self.find_log_end(listing, opened)?;
-            let end = self.end_offset;
-            if options.recovery_point > Some(end) {
-                // The aborts of lost records must not apply to the records that get their offsets.
-                let (segment, folder) = self.segment(self.segments.len() - 1)?;
-                segment.transaction_index.truncate(folder, segment.base, end)?;
-            }
             self.recovery_point = self.first_uncertain_offset.unwrap_or(self.end_offset);
         } else {
             let is_recovery_point_known =
                 options.recovery_point.is_some() && earlier_uncertain_offset.is_none();
             self.recover_unsynced(listing, is_recovery_point_known, now_ms, opened)?;
+        }
+        let end = self.end_offset;
+        if options.recovery_point > Some(end) {
+            // The aborts of lost records must not apply to the records that get their offsets.
+            let (segment, folder) = self.segment(self.segments.len() - 1)?;
+            segment.transaction_index.truncate(folder, segment.base, end)?;
         }
         if self.end_offset < options.start_offset {
             self.truncate_fully_and_start_at(options.start_offset, now_ms)?;

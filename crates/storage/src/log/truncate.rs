@@ -4,8 +4,8 @@ use types::Offset;
 
 use super::Log;
 use super::keep_truncated::Destination;
-use crate::error::{ReadError, Result};
-use crate::names::SEGMENT_FILES;
+use crate::error::{AtPath, Error, ReadError, Result, had_resources};
+use crate::names::{LOG, SEGMENT_FILES};
 use crate::segment::Segment;
 
 impl Log {
@@ -39,6 +39,7 @@ impl Log {
         let index = self.segment_of(offset);
         let (segment, folder) = self.segment(index)?;
         let cut = segment.find_batch(folder, offset)?;
+        let position = cut.as_ref().map_or(segment.size, |cut| cut.position);
         // Make `Log::flushed` ignore any flush that is in progress, because that flush does not cover the records
         // appended after the truncation.
         self.truncation_count = self.truncation_count.wrapping_add(1);
@@ -50,12 +51,10 @@ impl Log {
             if let (0, Some(destination)) = (cut.position, destination) {
                 self.replace_file(index, destination)?;
             }
-            let (segment, folder) = self.segment(index)?;
-            segment.truncate(folder, cut.position)?;
-            segment.offset_index.truncate_to_position(folder, cut.position)?;
-            segment.transaction_index.truncate(folder, segment.base, end)?;
-            self.rescan_tail(index, cut.position)?;
         }
+        // Also if no batch is left to remove, because an earlier attempt may have run out of file descriptors half-way.
+        self.shorten_segment(index, position, end)?;
+        self.rescan_tail(index, position)?;
         self.end_offset = end.max(self.active_segment_base());
         self.recovery_point = self.recovery_point.min(self.end_offset);
         self.flushed_offset = self.flushed_offset.min(self.end_offset);
@@ -67,6 +66,27 @@ impl Log {
         self.drop_passed_uncertain_offset();
         self.rebuild_producers(now_ms)?;
         Ok(true)
+    }
+
+    /// Makes a segment end at `position`, which has the offset `end`. Recovery trusts the files below the old recovery
+    /// point until the new one is checkpointed, so the changes there must reach the disk in order.
+    fn shorten_segment(&mut self, index: usize, position: u32, end: Offset) -> Result<()> {
+        let is_trusted = end < self.recovery_point;
+        let (segment, folder) = self.segment(index)?;
+        if is_trusted {
+            // Otherwise a power failure could bring the later segments back behind a gap. A lack of file descriptors
+            // must not stop the truncation here, because the log in memory already lacks those segments.
+            had_resources(folder.file_system.sync_directory(&folder.path).at_path(|| folder.path.clone()))?;
+        }
+        let base = segment.base;
+        segment.truncate(folder, position)?;
+        segment.offset_index.truncate_to_position(folder, position)?;
+        if is_trusted {
+            // Otherwise the records could come back without their leader epochs, aborts and time index entries.
+            let synced = segment.file(folder)?.sync();
+            synced.map_err(|error| Error::DirectoryFailed { path: folder.file_path(base, LOG), error })?;
+        }
+        segment.transaction_index.truncate(folder, base, end)
     }
 
     /// Removes all records. The log is then empty and starts at `offset`.

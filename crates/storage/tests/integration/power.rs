@@ -375,6 +375,50 @@ fn a_segment_that_recovery_has_removed_never_follows_newer_records() {
 }
 
 #[test]
+fn a_half_undone_truncation_leaves_no_gap_below_the_recovery_point() {
+    for seed in 0..SEEDS {
+        let system = system_with_directory(seed);
+        let mut log = create(&system, &config());
+        for _ in 0..3 {
+            append_records(&mut log, 1, 0);
+            append_records(&mut log, 1, 0);
+            log.roll(0).unwrap();
+        }
+        log.flush(0).unwrap();
+        let recovery_point = log.recovery_point();
+        let kept = seed as i64 % 6;
+        log.truncate_to(Offset(kept), 0).unwrap();
+        system.crash();
+        check(&system, recovery_point, false, kept, &format!("seed {seed}"));
+    }
+}
+
+#[test]
+fn a_half_undone_truncation_leaves_no_records_without_their_epoch() {
+    for seed in 0..SEEDS {
+        let system = system_with_directory(seed);
+        let config = LogConfig { index_interval_bytes: 1, ..LogConfig::default() };
+        let mut log = create(&system, &config);
+        let context = AppendContext { now_ms: 0, api_version: 13 };
+        let epochs = [1, 1, 2, 2, 2, 2].map(LeaderEpoch);
+        for epoch in epochs {
+            log.append_as_leader(&batch(&["x"], 0), epoch, &context).unwrap();
+        }
+        let plan = log.checkpoint_plan(0).unwrap();
+        plan.run(&system).unwrap();
+        log.flushed(plan.to);
+        let recovery_point = log.recovery_point();
+        log.truncate_to(Offset(2), 0).unwrap();
+        let _not_run = log.flush_plan(0).unwrap();
+        system.crash();
+        let (log, _) = reopen(&system, &config, recovery_point, false);
+        for (offset, epoch) in (0..log.end_offset().0).zip(epochs) {
+            assert_eq!(log.epochs().epoch_of(Offset(offset)), Some(epoch), "seed {seed}, offset {offset}");
+        }
+    }
+}
+
+#[test]
 fn a_clean_shutdown_syncs_a_truncation_whose_flush_never_ran() {
     let system = system_with_directory(1);
     let mut log = create(&system, &config());

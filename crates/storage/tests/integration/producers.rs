@@ -279,6 +279,39 @@ fn a_truncated_transaction_index_stays_truncated_after_a_power_failure() {
     }
 }
 
+/// The power fails before the lowered recovery point is checkpointed.
+#[test]
+fn the_transaction_index_matches_the_log_after_a_half_undone_truncation() {
+    let mut mismatches = std::collections::BTreeSet::new();
+    for seed in 0..300 {
+        let system = platform::MemoryFileSystem::new(seed);
+        system.create_directory_all("/data".as_ref()).unwrap();
+        system.sync_directory("/".as_ref()).unwrap();
+        let config = LogConfig::default();
+        let mut log = create(&system, &config);
+        for producer in 1..=3 {
+            if producer == 3 && seed % 2 == 0 {
+                log.roll(0).unwrap();
+            }
+            send(&mut log, (producer, 0, 0, true), 1).unwrap();
+            end(&mut log, producer, 0, 0, false).unwrap();
+        }
+        let plan = log.checkpoint_plan(0).unwrap();
+        plan.run(&system).unwrap();
+        log.flushed(plan.to);
+        let recovery_point = log.recovery_point();
+        log.truncate_to(Offset(seed as i64 / 2 % 6), 0).unwrap();
+        system.crash();
+        let log = reopen(&system, &config, recovery_point, false).0;
+        let markers = log.end_offset().0 / 2;
+        let aborts = log.aborted_transactions(Offset(0), Offset(99)).unwrap().len() as i64;
+        if aborts != markers {
+            mismatches.insert((markers, aborts));
+        }
+    }
+    assert!(mismatches.is_empty(), "markers in the log and aborts in the index: {mismatches:?}");
+}
+
 /// With transaction.version 2, the producer epoch is bumped for each transaction. A delayed marker of the previous
 /// transaction therefore has the same epoch as the transaction that is now open.
 #[test]
