@@ -198,12 +198,8 @@ impl SignOfLife {
                 let heard = Heard { at: sent_at, no_rebalance_at: sent_at };
                 Some(SignOfLife { heard, term: term.number })
             }
-            (ErrorCode::None, Some(before)) => {
-                let mut heard = Heard { at: sent_at, ..before.heard };
-                // `lose_power` begins a new term even for a coordinator that continues its rebalance.
-                if api.model.sessions.terms[&id].iter().any(|known| known.number == before.term) {
-                    heard.no_rebalance_at = heard.no_rebalance_at.max(term.since);
-                }
+            (ErrorCode::None, Some(SignOfLife { heard, .. })) => {
+                let heard = Heard { at: sent_at, no_rebalance_at: heard.no_rebalance_at.max(term.since) };
                 Some(SignOfLife { heard, term: term.number })
             }
             (ErrorCode::UnknownMemberId, Some(before)) => {
