@@ -4,9 +4,13 @@ use types::Offset;
 
 use super::Log;
 use super::keep_truncated::Destination;
+use super::swap::rename;
 use crate::error::{AtPath, Error, ReadError, Result, had_resources};
 use crate::names::{LOG, SEGMENT_FILES};
 use crate::segment::Segment;
+
+/// Marks the file of a segment that is not yet part of the log. Startup removes all files that end with `.deleted`.
+const RESERVED: &str = ".new.deleted";
 
 impl Log {
     /// Truncates the log so that only the batches that end below `offset` remain. Returns false if there was nothing to
@@ -101,17 +105,23 @@ impl Log {
         destination: Option<&mut Destination>,
     ) -> Result<()> {
         let jitter = self.jitter();
-        // Create the new segment before removing the old ones, so that the log is unchanged if the disk has no space
-        // for it. The exception is an old segment with the same base offset. It has to be removed first, but removing
-        // it also frees space.
+        // Create the new file before removing the old ones, so that the log is unchanged if the disk has no space for
+        // it. The exception is an old segment with the same base offset. It has to be removed first, but removing it
+        // also frees space.
         let is_new = self.segments.iter().all(|segment| segment.base != offset);
-        let made = is_new.then(|| Segment::create(&self.folder, offset, now_ms, jitter)).transpose()?;
+        // After a crash, an empty segment in front of old records would be a gap that recovery trusts.
+        let stage = if offset < self.end_offset { RESERVED } else { "" };
+        let suffix = format!("{LOG}{stage}");
+        let file = is_new.then(|| Segment::create_file(&self.folder, offset, &suffix)).transpose()?;
         self.truncation_count = self.truncation_count.wrapping_add(1);
         self.pins.clear();
         self.remove_segments_from(0, destination)?;
         self.remove_snapshots(|_| true)?;
-        let segment = made.map_or_else(|| Segment::create(&self.folder, offset, now_ms, jitter), Ok)?;
-        self.segments.push_back(segment);
+        if is_new && stage == RESERVED {
+            rename(&self.folder, offset, LOG, RESERVED, "")?;
+        }
+        let file = file.map_or_else(|| Segment::create_file(&self.folder, offset, LOG), Ok)?;
+        self.segments.push_back(Segment::empty(file, offset, now_ms, jitter));
         self.start_offset = offset;
         self.end_offset = offset;
         self.uploaded_end = Offset::ZERO;

@@ -86,11 +86,20 @@ pub(crate) struct Segment {
 impl Segment {
     /// Creates the `.log` file. Each index file is created later, when its first entries are written.
     pub(crate) fn create(folder: &Folder, base: Offset, now_ms: i64, jitter_ms: i64) -> Result<Segment> {
-        let log = folder.open(base, LOG, OpenMode::CreateOrOpen)?;
-        if log.size().at_path(|| folder.file_path(base, LOG))? != 0 {
-            log.set_size(0).at_path(|| folder.file_path(base, LOG))?;
+        let log = Segment::create_file(folder, base, LOG)?;
+        Ok(Segment::empty(log, base, now_ms, jitter_ms))
+    }
+
+    pub(crate) fn create_file(folder: &Folder, base: Offset, suffix: &str) -> Result<Arc<dyn File>> {
+        let file = folder.open(base, suffix, OpenMode::CreateOrOpen)?;
+        if file.size().at_path(|| folder.file_path(base, suffix))? != 0 {
+            file.set_size(0).at_path(|| folder.file_path(base, suffix))?;
         }
-        Ok(Segment {
+        Ok(file)
+    }
+
+    pub(crate) fn empty(log: Arc<dyn File>, base: Offset, now_ms: i64, jitter_ms: i64) -> Segment {
+        Segment {
             offset_index: OffsetIndex::empty(base),
             time_index: TimeIndex::empty(base),
             has_empty_batches: Some(false),
@@ -99,7 +108,7 @@ impl Segment {
             created_ms: now_ms,
             jitter_ms,
             ..Segment::existing(base, 0)
-        })
+        }
     }
 
     pub(crate) fn existing(base: Offset, size: u32) -> Segment {

@@ -394,6 +394,40 @@ fn a_half_undone_truncation_leaves_no_gap_below_the_recovery_point() {
 }
 
 #[test]
+fn an_interrupted_truncation_or_reset_leaves_no_gap() {
+    type Change = fn(&mut Log, Offset) -> bool;
+    let changes: [(&str, Change); 2] = [
+        ("truncation", |log, offset| log.truncate_to(offset, 0).is_ok()),
+        ("reset", |log, offset| log.truncate_fully_and_start_at(offset, 0).is_ok()),
+    ];
+    for (name, change) in changes {
+        for seed in 0..SEEDS / 10 {
+            // Below the first segment, at a segment's base, and inside a segment.
+            let offset = Offset(9 + seed as i64 % 5);
+            for call in 0.. {
+                let system = system_with_directory(seed);
+                let mut log = create(&system, &config());
+                log.truncate_fully_and_start_at(Offset(10), 0).unwrap();
+                for _ in 0..3 {
+                    append_records(&mut log, 1, 0);
+                    append_records(&mut log, 1, 0);
+                    log.roll(0).unwrap();
+                }
+                log.flush(0).unwrap();
+                let recovery_point = log.recovery_point();
+                system.plan_fault(call, Fault::Halt);
+                let is_done = change(&mut log, offset);
+                system.crash();
+                check(&system, recovery_point, false, 0, &format!("{name}, seed {seed}, call {call}"));
+                if is_done {
+                    break;
+                }
+            }
+        }
+    }
+}
+
+#[test]
 fn a_half_undone_truncation_leaves_no_records_without_their_epoch() {
     for seed in 0..SEEDS {
         let system = system_with_directory(seed);
