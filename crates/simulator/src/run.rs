@@ -100,7 +100,7 @@ pub fn run(options: Options) -> Report {
     if !options.runs_streams {
         crate::clients::copying::configure(&mut settings, options.seed);
     }
-    let group_drills = crate::clients::group_drills::Setup::of(options.seed);
+    let group_drills = crate::clients::group_drills::Setup::of(options.seed, options.runs_streams);
     if let Some(setup) = group_drills {
         setup.adjust(&mut settings);
     }
@@ -191,7 +191,7 @@ pub fn run(options: Options) -> Report {
         crate::clients::copying::add_clients(&mut world, options.seed);
         crate::clients::application::add_clients(&mut world, options.seed);
     }
-    crate::clients::group_drills::add_clients(&mut world, options.seed);
+    crate::clients::group_drills::add_clients(&mut world, options.seed, options.runs_streams);
     crate::clients::acls::add_clients(&mut world, options.seed);
     crate::clients::token_holder::add_client(&mut world, options.seed);
     crate::clients::invalid_requests::add_clients(&mut world, options.seed);

@@ -198,8 +198,13 @@ impl SignOfLife {
                 let heard = Heard { at: sent_at, no_rebalance_at: sent_at };
                 Some(SignOfLife { heard, term: term.number })
             }
-            (ErrorCode::None, Some(SignOfLife { heard, .. })) => {
-                let heard = Heard { at: sent_at, no_rebalance_at: heard.no_rebalance_at.max(term.since) };
+            (ErrorCode::None, Some(before)) => {
+                let mut heard = Heard { at: sent_at, ..before.heard };
+                // Only a new coordinator restarts a rebalance. After `lose_power`, a new term may have the old one.
+                let is_known = api.model.sessions.terms[&id].iter().any(|known| known.number == before.term);
+                if is_known && before.term != term.number {
+                    heard.no_rebalance_at = heard.no_rebalance_at.max(term.since);
+                }
                 Some(SignOfLife { heard, term: term.number })
             }
             (ErrorCode::UnknownMemberId, Some(before)) => {

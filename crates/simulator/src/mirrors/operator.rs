@@ -89,7 +89,7 @@ pub async fn pause_and_end(task: &Task) {
     let is_stopping = || task.copy().is_some_and(|copy| copy.entry.phase >= Phase::Stopping);
     let gives_up = || {
         schedule.ends_by_failover
-            || task.checks.borrow().has_source_lost() && task.now() > schedule.faults_end_at + PROMOTION_TIME
+            || task.checks.borrow().may_diverge() && task.now() > schedule.faults_end_at + PROMOTION_TIME
     };
     // A request of the pause may still arrive, so each round begins at the current phase.
     while !is_stopping() && !gives_up() {

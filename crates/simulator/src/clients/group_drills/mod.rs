@@ -46,7 +46,7 @@ pub struct Setup {
 
 impl Setup {
     /// Half of the runs have drills.
-    pub fn of(seed: u64) -> Option<Setup> {
+    pub fn of(seed: u64, runs_streams: bool) -> Option<Setup> {
         let mut random = Random::new(seed ^ 0x0d21_5eed_0000_0000);
         if random.one_in(2) {
             return None;
@@ -63,7 +63,8 @@ impl Setup {
         Some(Setup {
             has_expiry,
             has_application: application::exists(seed),
-            has_streams_application: application::is_streams_group(seed),
+            // A run with the Streams library has that in place of the scripted application.
+            has_streams_application: !runs_streams && application::is_streams_group(seed),
             migration_policy,
         })
     }
@@ -84,8 +85,8 @@ impl Setup {
     }
 }
 
-pub fn add_clients(world: &mut World, seed: u64) {
-    let Some(setup) = Setup::of(seed) else { return };
+pub fn add_clients(world: &mut World, seed: u64, runs_streams: bool) {
+    let Some(setup) = Setup::of(seed, runs_streams) else { return };
     world.model.commits.empty_groups_expire = setup.has_expiry;
     let mut random = Random::new(seed ^ 0x0d22_5eed_0000_0000);
     // Timed drills mostly sleep, and need the few seconds without faults. So two clients run them.
