@@ -4,13 +4,12 @@ use types::Offset;
 
 use super::Log;
 use super::keep_truncated::Destination;
-use super::swap::rename;
 use crate::error::{AtPath, Error, ReadError, Result, had_resources};
 use crate::names::{LOG, SEGMENT_FILES};
 use crate::segment::Segment;
 
 /// Marks the file of a segment that is not yet part of the log. Startup removes all files that end with `.deleted`.
-const RESERVED: &str = ".new.deleted";
+const RESERVED: &str = ".log.new.deleted";
 
 impl Log {
     /// Truncates the log so that only the batches that end below `offset` remain. Returns false if there was nothing to
@@ -102,25 +101,27 @@ impl Log {
         &mut self,
         offset: Offset,
         now_ms: i64,
-        destination: Option<&mut Destination>,
+        mut destination: Option<&mut Destination>,
     ) -> Result<()> {
         let jitter = self.jitter();
         // Create the new file before removing the old ones, so that the log is unchanged if the disk has no space for
-        // it. The exception is an old segment with the same base offset. It has to be removed first, but removing it
-        // also frees space.
-        let is_new = self.segments.iter().all(|segment| segment.base != offset);
-        // After a crash, an empty segment in front of old records would be a gap that recovery trusts.
-        let stage = if offset < self.end_offset { RESERVED } else { "" };
-        let suffix = format!("{LOG}{stage}");
-        let file = is_new.then(|| Segment::create_file(&self.folder, offset, &suffix)).transpose()?;
+        // it. In front of old records it needs another name, or a crash would leave a gap that recovery trusts.
+        let is_in_front = offset < self.end_offset || offset == self.active_segment_base();
+        let suffix = if is_in_front { RESERVED } else { LOG };
+        let file = Segment::create_file(&self.folder, offset, suffix)?;
         self.truncation_count = self.truncation_count.wrapping_add(1);
         self.pins.clear();
+        self.remove_segments_from(1, destination.as_deref_mut())?;
+        // Without any segment, recovery would begin at the old start offset, with the producers of removed records.
+        self.remove_snapshots(|snapshot| snapshot > offset)?;
         self.remove_segments_from(0, destination)?;
         self.remove_snapshots(|_| true)?;
-        if is_new && stage == RESERVED {
-            rename(&self.folder, offset, LOG, RESERVED, "")?;
+        if is_in_front {
+            let path = self.folder.file_path(offset, LOG);
+            let renamed = self.folder.file_system.rename(&self.folder.file_path(offset, RESERVED), &path);
+            // Even a full disk is fatal here, because a log cannot continue without a segment.
+            renamed.map_err(|error| Error::DirectoryFailed { path, error })?;
         }
-        let file = file.map_or_else(|| Segment::create_file(&self.folder, offset, LOG), Ok)?;
         self.segments.push_back(Segment::empty(file, offset, now_ms, jitter));
         self.start_offset = offset;
         self.end_offset = offset;
