@@ -85,6 +85,38 @@ fn follower_that_diverged_below_the_log_start_takes_the_leaders_producers() {
     }
 }
 
+/// An unclean election reuses offsets that the former leader had deleted.
+#[test]
+fn a_crash_after_a_truncation_below_the_log_start_keeps_the_new_records() {
+    let mut cluster = Cluster::new(2, 1);
+    let topic = cluster.create_topic("t", &[1, 2], &[]);
+    let client = cluster.connect(1, 0);
+    produce(&mut cluster, client, &["a"], -1);
+    cluster.kill(2, false);
+    cluster.fence(2, true);
+    cluster.elect(topic, 1, &[1]);
+    for text in ["x", "y", "z"] {
+        produce(&mut cluster, client, &[text], -1);
+    }
+    cluster.call(client, 2, delete_records_before(3));
+    cluster.pass(61_000);
+
+    cluster.elect(topic, 2, &[2]);
+    cluster.start(2);
+    cluster.fence(2, false);
+    cluster.pass(3000);
+    assert_eq!(cluster.in_sync(topic), [1, 2], "{:?}", cluster.log);
+    let client = cluster.connect(2, 0);
+    assert_eq!(produce(&mut cluster, client, &["b"], -1), (ErrorCode::None, 1));
+
+    cluster.kill(2, false);
+    cluster.kill(1, false);
+    cluster.start(1);
+    cluster.elect(topic, 1, &[1]);
+    let client = cluster.connect(1, 0);
+    assert_eq!(texts(fetch(&mut cluster, client, 1, -1).2), "b");
+}
+
 #[test]
 fn power_loss_after_delete_records_keeps_the_producers() {
     let settings = Settings { log_flush_start_offset_checkpoint_interval_ms: 100, ..Settings::default() };

@@ -366,9 +366,8 @@ impl LogDirectories<'_> {
         self.logs.checkpoints_written.retain(|(_, of), _| *of != directory);
     }
 
-    /// Adjusts the replica, its future log and the checkpoints to a log that was truncated or reset. `recovery_point` is
-    /// the one from before.
-    pub fn adjust_to_replaced_log(&mut self, turn: &mut Turn, slot: Slot, recovery_point: Offset) {
+    /// Adjusts the replica, its future log and the checkpoints to a log that was truncated or reset.
+    pub fn adjust_to_replaced_log(&mut self, turn: &mut Turn, slot: Slot, before: RecoveryOffsets) {
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         let (start, end) = (partition.log.local_start_offset(), partition.log.log_end_offset());
         partition.replica.on_log_replaced(start, end);
@@ -376,7 +375,8 @@ impl LogDirectories<'_> {
         let (directory, id) = (partition.directory, partition.id);
         self.truncate_future(turn, &id);
         let Some(partition) = self.partitions.at_mut(slot) else { return };
-        if partition.log.stored.recovery_point() < recovery_point {
+        let after = RecoveryOffsets::of(partition);
+        if after.recovery_point < before.recovery_point || after.start_offset < before.start_offset {
             // A truncation while an image is applied must not use up the sequence number of a rewrite of all files.
             self.remove_old_checkpoints(turn);
             let Some(partition) = self.partitions.at_mut(slot) else { return };
@@ -387,10 +387,28 @@ impl LogDirectories<'_> {
             if partition.config.cleanup_policy.compact {
                 self.checkpoint_at_once(turn, CheckpointKind::FirstDirty);
             }
+            // With the old start offset, recovery would take the new records below it for deleted.
+            if after.start_offset < before.start_offset {
+                self.checkpoint_at_once(turn, CheckpointKind::LogStart);
+            }
             self.checkpoint_at_once(turn, CheckpointKind::RecoveryPoint);
         }
         self.logs.disk.request_flush(directory, slot);
         self.partitions.mark_changed(slot);
+    }
+}
+
+/// The offsets of a log that must never be lower than their checkpoints when it appends.
+#[derive(Clone, Copy)]
+pub struct RecoveryOffsets {
+    recovery_point: Offset,
+    start_offset: Offset,
+}
+
+impl RecoveryOffsets {
+    pub fn of(partition: &Partition) -> RecoveryOffsets {
+        let log = &partition.log.stored;
+        RecoveryOffsets { recovery_point: log.recovery_point(), start_offset: log.start_offset() }
     }
 }
 

@@ -48,6 +48,7 @@ use crate::cluster::Cluster;
 use crate::partitions::{Partitions, Slot};
 use crate::runtime::{Turn, earlier};
 
+pub(crate) use checkpoints::RecoveryOffsets;
 pub(crate) use directories::ShardLogs;
 pub(crate) use moving::new_throttle;
 pub(crate) use open_logs::OpenLogs;

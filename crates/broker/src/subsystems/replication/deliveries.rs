@@ -12,7 +12,7 @@ use super::reset_follower_log::ends_within_first_batch;
 use super::truncate_follower_log::Reason;
 use crate::partitions::{Slot, write_back_copy};
 use crate::runtime::Turn;
-use crate::subsystems::logs::{LogDirectories, OpenLogs};
+use crate::subsystems::logs::{LogDirectories, OpenLogs, RecoveryOffsets};
 use crate::subsystems::remote::Remote;
 
 impl Replication {
@@ -146,9 +146,9 @@ impl Replication {
         turn: &mut Turn,
         logs: &mut LogDirectories,
         slot: Slot,
-        recovery_point: Offset,
+        before: RecoveryOffsets,
     ) {
-        logs.adjust_to_replaced_log(turn, slot, recovery_point);
+        logs.adjust_to_replaced_log(turn, slot, before);
         self.apply_fetch_changes(turn, logs);
         self.follow(logs.cluster, logs.partitions, slot);
     }

@@ -11,7 +11,7 @@ use types::Offset;
 use super::Replication;
 use crate::partitions::{Partition, Slot};
 use crate::runtime::Turn;
-use crate::subsystems::logs::LogDirectories;
+use crate::subsystems::logs::{LogDirectories, RecoveryOffsets};
 
 /// True if this log's end offset falls inside the first batch that the leader sent. Only applies to a log that is empty
 /// or has no records at or beyond the leader's log start offset.
@@ -91,7 +91,7 @@ impl Replication {
             return;
         };
         let end = partition.log.log_end_offset();
-        let recovery_point = partition.log.stored.recovery_point();
+        let before = RecoveryOffsets::of(partition);
         let text = format!(
             "{}: this replica deletes its log, which ended at offset {end}, and starts again at {base}, {what}",
             partition.name()
@@ -103,7 +103,7 @@ impl Replication {
             partition.log.stored.reset_with_producers(base, producers.clone(), now_ms)
         });
         match reset {
-            Some(Ok(_)) => self.on_log_replaced(turn, logs, slot, recovery_point),
+            Some(Ok(_)) => self.on_log_replaced(turn, logs, slot, before),
             Some(Err(error)) => {
                 logs.open_logs().on_log_error(turn, slot, &error);
                 self.retry_later(turn, logs.partitions, slot);

@@ -10,7 +10,7 @@ use super::Replication;
 use crate::cluster::Cluster;
 use crate::partitions::{Partitions, Slot};
 use crate::runtime::Turn;
-use crate::subsystems::logs::LogDirectories;
+use crate::subsystems::logs::{LogDirectories, RecoveryOffsets};
 use crate::subsystems::remote::{Remote, ReplicaStart};
 
 /// After this time the follower fetches again. If the leader still has the records, it then copies them, so a store that
@@ -62,7 +62,7 @@ impl Replication {
             state.local_start_offset,
             partition.log.log_end_offset()
         );
-        let recovery_point = partition.log.stored.recovery_point();
+        let before = RecoveryOffsets::of(partition);
         partition.fetch_from = Offset::ZERO;
         let now_ms = turn.now.wall_ms;
         match logs.open_logs().with_files(turn, slot, |partition| {
@@ -71,7 +71,7 @@ impl Replication {
             Some(Ok(())) => {
                 turn.log(Level::Info, text);
                 remote.on_replica_started(id);
-                self.on_log_replaced(turn, logs, slot, recovery_point);
+                self.on_log_replaced(turn, logs, slot, before);
             }
             Some(Err(error)) => {
                 logs.open_logs().on_log_error(turn, slot, &error);

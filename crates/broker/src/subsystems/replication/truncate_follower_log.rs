@@ -12,7 +12,7 @@ use super::Replication;
 use crate::cluster::{Cluster, PartitionState};
 use crate::partitions::{Partitions, Slot};
 use crate::runtime::Turn;
-use crate::subsystems::logs::LogDirectories;
+use crate::subsystems::logs::{LogDirectories, RecoveryOffsets};
 
 /// How soon a follower asks its leader again while it copies the records that it is going to remove. The leader's
 /// answer drives the next step, so a truncation that is no longer due just stops.
@@ -89,7 +89,7 @@ impl Replication {
         };
         let end = partition.log.log_end_offset();
         let epoch = partition.log.stored.latest_epoch();
-        let recovery_point = partition.log.stored.recovery_point();
+        let before = RecoveryOffsets::of(partition);
         // A follower's high watermark lags, and after a restart it is as old as its checkpoint, so it does not prove
         // that a record is uncommitted. Being in sync does: the leader was then elected with all committed records.
         let may_be_committed = !partition.is_in_sync(node) || offset < partition.replica.high_watermark();
@@ -128,7 +128,7 @@ impl Replication {
         if is_shorter {
             report_truncation(turn, logs.cluster, logs.partitions, slot, end, reason, &kept);
         }
-        self.on_log_replaced(turn, logs, slot, recovery_point);
+        self.on_log_replaced(turn, logs, slot, before);
         if !changed {
             // The truncation changed nothing, so an immediate fetch would get the same response again. Back off first.
             self.retry_later(turn, logs.partitions, slot);
