@@ -4,8 +4,8 @@
 //! - Each copied batch was committed in the source with the same bytes, and after the same batch. So a copy is a prefix
 //!   of one history, and never continues past a divergence. Only deleted offsets may be missing, or have an abort marker
 //!   or an empty batch instead. No transaction stays open across missing offsets.
-//! - A divergence is stored only if the source has lost committed records, or if a crash there has brought back a
-//!   deleted record whose offset the copy has filled.
+//! - A divergence is stored only if the source has lost committed records, or if its leader again has a deleted
+//!   record whose offset the copy has filled. A crash or a change of leader can undo a deletion.
 //! - Other batches follow all copied ones, `ENDING_EPOCH_GAP` epochs later: abort markers once the topic is stopping,
 //!   and anything else once it is stopped and no copied transaction is open.
 //! - When a promotion is decided, the copy has all that the source had committed before the last look at it, and no
@@ -123,10 +123,11 @@ struct Partition {
     /// The offsets that a power loss has taken from the middle of a leader's log.
     source_gaps: Vec<Range<i64>>,
     deleted_below: i64,
-    /// The ranges of deleted offsets that a later leader of the source has had again.
-    undeleted: Vec<Range<i64>>,
-    /// The last offsets of the abort markers and empty batches that the copy has in place of deleted records.
-    fillers: Vec<i64>,
+    /// The log start offset of the source's newest leader.
+    source_start: i64,
+    /// The end of the last abort marker or empty batch that the copy has in place of deleted records.
+    filled_below: i64,
+    has_filled_offset_returned: bool,
     copy: History,
     /// The offset of the first batch that the ending or a new producer has written.
     own_from: Option<i64>,
@@ -189,10 +190,6 @@ impl Mirrors {
         self.partitions.iter().any(|partition| partition.has_source_lost)
     }
 
-    pub fn may_diverge(&self) -> bool {
-        self.partitions.iter().any(Partition::may_diverge)
-    }
-
     /// Returns whether no leader has a later epoch.
     pub fn on_source_leader(&mut self, index: usize, status: &ReplicaStatus<'_>) -> Result<bool, String> {
         let partition = &mut self.partitions[index];
@@ -200,9 +197,8 @@ impl Mirrors {
         if status.leader_epoch.0 < partition.source_epoch {
             return Ok(false);
         }
-        if status.leader_epoch.0 > partition.source_epoch {
-            partition.undeleted.push(status.log_start_offset.0..partition.deleted_below);
-        }
+        partition.source_start = status.log_start_offset.0;
+        partition.has_filled_offset_returned |= partition.source_start < partition.filled_below;
         partition.source_epoch = status.leader_epoch.0;
         if status.log_end_offset.0 < end_of(&partition.source) {
             self.lose_from(index, status.log_end_offset.0)?;
@@ -291,7 +287,8 @@ impl Mirrors {
                 return Err(format!("{batch} follows another batch than in the source"));
             }
         } else if is_filler {
-            partition.fillers.push(batch.offsets.end - 1);
+            partition.filled_below = batch.offsets.end;
+            partition.has_filled_offset_returned |= partition.source_start < partition.filled_below;
         } else {
             partition.check_own(batch, self.phase)?;
         }
@@ -300,7 +297,8 @@ impl Mirrors {
     }
 
     pub fn on_divergence(&self, index: usize) -> Result<(), String> {
-        match self.partitions[index].may_diverge() {
+        let partition = &self.partitions[index];
+        match partition.has_source_lost || partition.has_filled_offset_returned {
             true => Ok(()),
             false => Err(format!("partition {index} counts as diverged, but the source has lost nothing")),
         }
@@ -449,11 +447,6 @@ impl Mirrors {
 }
 
 impl Partition {
-    fn may_diverge(&self) -> bool {
-        let is_undeleted = |offset: &i64| self.undeleted.iter().any(|range| range.contains(offset));
-        self.has_source_lost || self.fillers.iter().any(is_undeleted)
-    }
-
     /// Checks a batch that is not from the source.
     fn check_own(&mut self, batch: &Stored, phase: Option<Phase>) -> Result<(), String> {
         let needed = if batch.kind == Kind::Abort { Phase::Stopping } else { Phase::Stopped };

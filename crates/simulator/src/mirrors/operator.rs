@@ -88,8 +88,8 @@ pub async fn pause_and_end(task: &Task) {
     task.sleep_until(schedule.ending_at).await;
     let is_stopping = || task.copy().is_some_and(|copy| copy.entry.phase >= Phase::Stopping);
     let gives_up = || {
-        schedule.ends_by_failover
-            || task.checks.borrow().may_diverge() && task.now() > schedule.faults_end_at + PROMOTION_TIME
+        let may_be_stuck = task.check_divergence() || task.checks.borrow().has_source_lost();
+        schedule.ends_by_failover || may_be_stuck && task.now() > schedule.faults_end_at + PROMOTION_TIME
     };
     // A request of the pause may still arrive, so each round begins at the current phase.
     while !is_stopping() && !gives_up() {

@@ -261,14 +261,7 @@ async fn finish(task: &Task) {
 /// Says what the run still waits for. If there is nothing, it has made the final checks.
 fn check_progress(task: &Task) -> Result<(), String> {
     let copy = task.copy().ok_or("the copy does not exist")?;
-    for partition in 0..PARTITIONS {
-        let is_stored = |image: &metadata::image::MetadataImage| {
-            image.mirrors().has_diverged(copy.id, partition as i32).then_some(())
-        };
-        if copy.entry.phase.is_copying() && task.newest_image(Side::Destination, is_stored).is_some() {
-            task.check(|checks| checks.on_divergence(partition));
-        }
-    }
+    task.check_divergence();
     if !task.is_stopped() || task.has_faults() {
         return Err(format!("the copy is {}", copy.entry.phase.name()));
     }

@@ -143,6 +143,21 @@ impl Sites {
             .all(|machine| machine.node.as_ref().is_some_and(|node| node.shards.iter().all(knows)))
     }
 
+    /// Whether a partition of a topic that is still copied counts as diverged. Checks that there is a reason.
+    pub fn check_divergence(&self) -> bool {
+        let Some(copy) = self.copy().filter(|copy| copy.entry.phase.is_copying()) else { return false };
+        let mut has_diverged = false;
+        for partition in 0..super::PARTITIONS {
+            let is_stored =
+                |image: &MetadataImage| image.mirrors().has_diverged(copy.id, partition as i32).then_some(());
+            if self.newest_image(Side::Destination, is_stored).is_some() {
+                self.check(|checks| checks.on_divergence(partition));
+                has_diverged = true;
+            }
+        }
+        has_diverged
+    }
+
     pub fn is_stopped(&self) -> bool {
         self.copy().is_some_and(|copy| copy.entry.phase == Phase::Stopped)
     }
