@@ -9,6 +9,7 @@
 import assert from "node:assert/strict";
 import { mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { inspect, parseArgs } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { chromium } from "playwright-core";
@@ -18,6 +19,7 @@ import { run, stopAll } from "./processes.js";
 import { Visitor } from "./visitor.js";
 
 const AT_A_TIME = 3;
+const SCENARIO_TIMEOUT_MS = 600_000;
 const EXCERPT_LENGTH = 150;
 
 const { values: flags, positionals: words } = parseArgs({
@@ -43,6 +45,11 @@ async function checkEmbeddedBundle(url) {
   }
 }
 
+async function timeout() {
+  await sleep(SCENARIO_TIMEOUT_MS, undefined, { ref: false });
+  throw new Error(`the scenario has not ended within ${SCENARIO_TIMEOUT_MS / 1000} s`);
+}
+
 /** A failure sets the exit code, and leaves a picture of each browser. */
 async function play(name, scenario, browser, cluster) {
   const visitors = [];
@@ -51,7 +58,7 @@ async function play(name, scenario, browser, cluster) {
     return visitors.at(-1);
   };
   const began = performance.now();
-  const failures = await scenario({ cluster, visit }).then(
+  const failures = await Promise.race([scenario({ cluster, visit }), timeout()]).then(
     () => [],
     (error) => [error],
   );

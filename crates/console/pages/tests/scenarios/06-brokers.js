@@ -14,7 +14,8 @@ async function sendOldRequest(address) {
 }
 
 export default async function ({ cluster, visit }) {
-  await sendOldRequest(cluster.nodes[1].open);
+  // Kafka closes the connection of such a client.
+  if (!cluster.isKafka) await sendOldRequest(cluster.nodes[1].open);
   const user = await visit();
   const { keyboard } = user.page;
   await user.go("/");
@@ -26,7 +27,7 @@ export default async function ({ cluster, visit }) {
   await keyboard.press("Enter");
   await user.row("Broker 2", cluster.nodes[1].open).waitFor();
   await user.row("Follower").waitFor();
-  await user.row("<b>old", "ListOffsets v0").waitFor();
+  if (!cluster.isKafka) await user.row("<b>old", "ListOffsets v0").waitFor();
   await user.look("brokers");
 
   const link = user.main.getByRole("link", { name: "Broker 2" });
