@@ -44,6 +44,14 @@ impl Error {
         matches!(self, Error::OutOfResources { error, .. } if is_disk_full(error))
     }
 
+    /// For a step that cannot be repeated, because the steps before it have changed the log.
+    pub(crate) fn into_fatal(self) -> Error {
+        match self {
+            Error::OutOfResources { path, error } => Error::DirectoryFailed { path, error },
+            other => other,
+        }
+    }
+
     pub(crate) fn unreadable(path: &Path, reason: impl Into<String>) -> Error {
         Error::Unreadable { path: path.to_owned(), reason: reason.into() }
     }

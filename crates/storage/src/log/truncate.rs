@@ -101,7 +101,7 @@ impl Log {
         &mut self,
         offset: Offset,
         now_ms: i64,
-        mut destination: Option<&mut Destination>,
+        destination: Option<&mut Destination>,
     ) -> Result<()> {
         let jitter = self.jitter();
         // Create the new file before removing the old ones, so that the log is unchanged if the disk has no space for
@@ -111,15 +111,11 @@ impl Log {
         let file = Segment::create_file(&self.folder, offset, suffix)?;
         self.truncation_count = self.truncation_count.wrapping_add(1);
         self.pins.clear();
-        self.remove_segments_from(1, destination.as_deref_mut())?;
-        // Without any segment, recovery would begin at the old start offset, with the producers of removed records.
-        self.remove_snapshots(|snapshot| snapshot > offset)?;
-        self.remove_segments_from(0, destination)?;
-        self.remove_snapshots(|_| true)?;
+        // Even a full disk is fatal from here on, because a log cannot continue without its segments.
+        self.remove_all_segments(offset, destination).map_err(Error::into_fatal)?;
         if is_in_front {
             let path = self.folder.file_path(offset, LOG);
             let renamed = self.folder.file_system.rename(&self.folder.file_path(offset, RESERVED), &path);
-            // Even a full disk is fatal here, because a log cannot continue without a segment.
             renamed.map_err(|error| Error::DirectoryFailed { path, error })?;
         }
         self.segments.push_back(Segment::empty(file, offset, now_ms, jitter));
@@ -148,6 +144,18 @@ impl Log {
             return self.reset_to_tiered_start(original.tiered_start()?, now_ms);
         }
         self.reset_with_producers(offset, original.producers_at(offset)?, now_ms)
+    }
+
+    fn remove_all_segments(
+        &mut self,
+        new_start: Offset,
+        mut destination: Option<&mut Destination>,
+    ) -> Result<()> {
+        self.remove_segments_from(1, destination.as_deref_mut())?;
+        // Without any segment, recovery would begin at the old start offset, with the producers of removed records.
+        self.remove_snapshots(|snapshot| snapshot > new_start)?;
+        self.remove_segments_from(0, destination)?;
+        self.remove_snapshots(|_| true)
     }
 
     /// Removes the last segment first, so that a crash leaves no gap.
