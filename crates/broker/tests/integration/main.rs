@@ -36,6 +36,7 @@ mod replication_random;
 mod share_groups;
 mod shortened_logs;
 mod slow_flush;
+mod stale_checkpoints;
 mod support;
 mod tiered;
 mod transactions;

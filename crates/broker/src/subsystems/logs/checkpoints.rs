@@ -1,9 +1,8 @@
 //! The checkpoint files of the log directories: recovery points, log start offsets, high watermarks and first dirty
 //! offsets. Each shard sends its entries to shard 0, which writes a file once it has the entries of all shards.
 //!
-//! After a log is truncated, or recreated under the same name, the checkpoint file may still contain a recovery point
-//! that is too high for it. Appends to the log are blocked until the file has been rewritten. Otherwise, recovery after
-//! a crash would treat unsynced records as synced.
+//! After a log is truncated, or recreated under the same name, the files may still contain offsets that are too high for
+//! it. Appends to the log are blocked until they have been rewritten: see `RecoveryOffsets`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -11,7 +10,7 @@ use std::sync::Arc;
 use actor::event::{DirectoryIndex, Effect, ShardId};
 use actor::message::{CheckpointKind, CheckpointPart, Message};
 use bytes::Bytes;
-use storage::PartitionOffset;
+use storage::{DirectoryCheckpoints, PartitionOffset};
 use types::{Offset, TopicPartition};
 
 use super::LogDirectories;
@@ -36,6 +35,8 @@ pub(crate) struct Checkpoints {
     /// removal. The entry is dropped once that checkpoint is written. Every shard tracks the names of deleted topics,
     /// because a new topic with the same name may be placed on different shards.
     removed: BTreeMap<TopicPartition, u64>,
+    /// Only used on shard 0: the files whose last completed write has failed, and which may so have old offsets.
+    pub(super) failed: BTreeSet<(CheckpointKind, DirectoryIndex)>,
     /// The offset of the most recent metadata image in which topics were deleted.
     pub deletions_offset: i64,
 }
@@ -112,8 +113,7 @@ impl LogDirectories<'_> {
     }
 
     /// Returns the sequence number of the recovery point checkpoint that must be written to this directory before a new
-    /// log with this name may accept records. Returns `None` if the file contains no stale recovery point for that
-    /// name.
+    /// log with this name may accept records. Returns `None` if the files contain no stale offset for that name.
     pub(super) fn awaited_recovery_points(
         &self,
         directory: DirectoryIndex,
@@ -123,11 +123,11 @@ impl LogDirectories<'_> {
         let removed = removed.get(name).copied();
         match written.get(&directory) {
             Some(written) => removed.filter(|needed| needed > written),
-            // No checkpoint has been written to this directory since startup, so its file is still the one from the
+            // No checkpoint has been written to this directory since startup, so its files are still those from the
             // previous run.
             None => removed.or_else(|| {
-                let points = self.logs.directories.at(directory).points.recovery_points.as_ref();
-                points.is_some_and(|points| points.contains_key(name)).then_some(1)
+                let points = &self.logs.directories.at(directory).points;
+                KINDS.into_iter().any(|kind| checkpointed(points, kind, name).is_some()).then_some(1)
             }),
         }
     }
@@ -224,12 +224,7 @@ impl LogDirectories<'_> {
         self.logs.found.values().filter_map(move |found| {
             let (points, partition) =
                 (&self.logs.directories.at(found.directory).points, &found.found.partition);
-            let offset = match kind {
-                CheckpointKind::RecoveryPoint => points.recovery_points.as_ref()?.get(partition),
-                CheckpointKind::LogStart => points.start_offsets.get(partition),
-                CheckpointKind::HighWatermark => points.high_watermarks.get(partition),
-                CheckpointKind::FirstDirty => points.first_dirty_offsets.get(partition),
-            }?;
+            let offset = checkpointed(points, kind, partition)?;
             Some((found.directory, partition.topic.clone(), partition.partition, offset.0))
         })
     }
@@ -265,7 +260,10 @@ impl LogDirectories<'_> {
         directory: DirectoryIndex,
         waiting: WaitingShards,
     ) {
-        let is_written = |kind| self.logs.checkpoints_written.contains_key(&(kind, directory));
+        let is_written = |kind| {
+            let file = (kind, directory);
+            self.logs.checkpoints_written.contains_key(&file) && !self.logs.checkpoints.failed.contains(&file)
+        };
         if !KINDS.into_iter().all(is_written) {
             return self.retry_awaited_checkpoints(turn, waiting);
         }
@@ -355,14 +353,14 @@ impl LogDirectories<'_> {
                 continue;
             }
             self.logs.checkpoints_written.insert((kind, directory), content.clone());
-            let token = self.logs.disk.begin_file_write(directory, waiting.clone());
+            let token = self.logs.disk.begin_file_write(kind, directory, waiting.clone());
             turn.effects.push(Effect::WriteFile { token, directory, path, content });
         }
     }
 
     /// Forgets the cached content of this directory's checkpoint files, so that the next checkpoint rewrites them.
-    /// Called after a failed write, which leaves their content unknown.
-    pub(super) fn forget_written_checkpoints(&mut self, directory: DirectoryIndex) {
+    pub(super) fn on_checkpoint_failed(&mut self, kind: CheckpointKind, directory: DirectoryIndex) {
+        self.logs.checkpoints.failed.insert((kind, directory));
         self.logs.checkpoints_written.retain(|(_, of), _| *of != directory);
     }
 
@@ -376,40 +374,72 @@ impl LogDirectories<'_> {
         self.truncate_future(turn, &id);
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         let after = RecoveryOffsets::of(partition);
-        if after.recovery_point < before.recovery_point || after.start_offset < before.start_offset {
+        let is_lowered = |kind| after.get(kind) < before.get(kind);
+        if KINDS.into_iter().any(is_lowered) {
             // A truncation while an image is applied must not use up the sequence number of a rewrite of all files.
             self.remove_old_checkpoints(turn);
             let Some(partition) = self.partitions.at_mut(slot) else { return };
-            // Block appends until the lowered recovery point has been checkpointed. The file still contains the old,
-            // higher value, so recovery after a crash would treat records appended after the truncation as already
-            // synced.
+            // The files still have the higher offsets, so appends wait until they are rewritten.
             partition.awaits_recovery_points = Some(self.logs.checkpoints.require_recovery_points());
-            if partition.config.cleanup_policy.compact {
-                self.checkpoint_at_once(turn, CheckpointKind::FirstDirty);
+            for kind in KINDS {
+                if is_lowered(kind) || kind == CheckpointKind::RecoveryPoint {
+                    self.checkpoint_at_once(turn, kind);
+                }
             }
-            // With the old start offset, recovery would take the new records below it for deleted.
-            if after.start_offset < before.start_offset {
-                self.checkpoint_at_once(turn, CheckpointKind::LogStart);
-            }
-            self.checkpoint_at_once(turn, CheckpointKind::RecoveryPoint);
         }
         self.logs.disk.request_flush(directory, slot);
         self.partitions.mark_changed(slot);
     }
 }
 
-/// The offsets of a log that must never be lower than their checkpoints when it appends.
+/// The offsets of a log that must never be lower than their checkpoints when it appends. After a crash, the new records
+/// below an old checkpoint would count as synced, deleted, committed or compacted.
 #[derive(Clone, Copy)]
 pub struct RecoveryOffsets {
     recovery_point: Offset,
     start_offset: Offset,
+    high_watermark: Offset,
+    first_dirty_offset: Offset,
 }
 
 impl RecoveryOffsets {
     pub fn of(partition: &Partition) -> RecoveryOffsets {
         let log = &partition.log.stored;
-        RecoveryOffsets { recovery_point: log.recovery_point(), start_offset: log.start_offset() }
+        RecoveryOffsets {
+            recovery_point: log.recovery_point(),
+            start_offset: log.start_offset(),
+            high_watermark: partition.replica.high_watermark(),
+            first_dirty_offset: log.first_dirty_offset(),
+        }
     }
+
+    /// True if the files that the node has found at startup have a higher offset for this log.
+    pub(super) fn are_behind(&self, points: &DirectoryCheckpoints, name: &TopicPartition) -> bool {
+        KINDS.into_iter().any(|kind| checkpointed(points, kind, name) > Some(self.get(kind)))
+    }
+
+    fn get(&self, kind: CheckpointKind) -> Offset {
+        match kind {
+            CheckpointKind::RecoveryPoint => self.recovery_point,
+            CheckpointKind::LogStart => self.start_offset,
+            CheckpointKind::HighWatermark => self.high_watermark,
+            CheckpointKind::FirstDirty => self.first_dirty_offset,
+        }
+    }
+}
+
+fn checkpointed(
+    points: &DirectoryCheckpoints,
+    kind: CheckpointKind,
+    name: &TopicPartition,
+) -> Option<Offset> {
+    let offsets = match kind {
+        CheckpointKind::RecoveryPoint => points.recovery_points.as_ref()?,
+        CheckpointKind::LogStart => &points.start_offsets,
+        CheckpointKind::HighWatermark => &points.high_watermarks,
+        CheckpointKind::FirstDirty => &points.first_dirty_offsets,
+    };
+    offsets.get(name).copied()
 }
 
 fn file_name(kind: CheckpointKind) -> &'static str {

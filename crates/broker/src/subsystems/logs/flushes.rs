@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 use actor::event::{DirectoryIndex, DiskFailure, DiskToken, Effect};
+use actor::message::CheckpointKind;
 use platform::FileSlice;
 use storage::FlushedTo;
 use types::TopicIdPartition;
@@ -30,7 +31,7 @@ enum Job {
     /// A flush of the future log of a replica that moves to another log directory.
     Future { id: TopicIdPartition, to: FlushedTo },
     /// A write of a checkpoint file. The waiting shards are notified when it is on the disk.
-    File { directory: DirectoryIndex, waiting: WaitingShards },
+    File { kind: CheckpointKind, directory: DirectoryIndex, waiting: WaitingShards },
     /// A sync of a log directory after renames in it. The removal of a renamed log may wait for it.
     DirectoryEntries { removal: Option<DirectoryRemoval> },
     /// A read of the next chunk of a replica that moves to another log directory.
@@ -64,15 +65,20 @@ impl Disk {
         self.jobs.values().any(|job| matches!(job, Job::File { .. }))
     }
 
-    pub fn begin_file_write(&mut self, directory: DirectoryIndex, waiting: WaitingShards) -> DiskToken {
-        self.begin(Job::File { directory, waiting })
+    pub fn begin_file_write(
+        &mut self,
+        kind: CheckpointKind,
+        directory: DirectoryIndex,
+        waiting: WaitingShards,
+    ) -> DiskToken {
+        self.begin(Job::File { kind, directory, waiting })
     }
 
     /// Returns the shards that are waiting for the last pending checkpoint write in this directory, or `None` if no
     /// write is pending. Files are written in order, so that write is the last to complete.
     pub fn last_file_write(&mut self, directory: DirectoryIndex) -> Option<&mut WaitingShards> {
         self.jobs.values_mut().rev().find_map(|job| match job {
-            Job::File { directory: at, waiting } if *at == directory => Some(waiting),
+            Job::File { directory: at, waiting, .. } if *at == directory => Some(waiting),
             _ => None,
         })
     }
@@ -186,14 +192,14 @@ impl LogDirectories<'_> {
             self.logs.health.on_sync_ended(directory);
         }
         match (job, result) {
-            (Some(Job::File { waiting, .. }), Err(failure)) if failure.is_out_of_resources => {
+            (Some(Job::File { kind, waiting, .. }), Err(failure)) if failure.is_out_of_resources => {
                 self.retry_awaited_checkpoints(turn, waiting);
                 let reason = self.cluster.node.describe_failure(&failure);
                 self.open_logs().log_resource_error(
                     turn,
                     format!("cannot write the checkpoint files, trying again: {reason}"),
                 );
-                self.forget_written_checkpoints(failure.directory);
+                self.on_checkpoint_failed(kind, failure.directory);
             }
             (_, Err(failure)) => self.open_logs().on_directory_failed(turn, &failure),
             (Some(Job::Flush { directory, parts, is_large }), Ok(())) => {
@@ -203,7 +209,8 @@ impl LogDirectories<'_> {
                         .set_if_unset(Timer::RecoveryPointsSoon, turn.after_ms(RECOVERY_POINTS_SOON_MS));
                 }
             }
-            (Some(Job::File { directory, waiting }), Ok(())) => {
+            (Some(Job::File { kind, directory, waiting }), Ok(())) => {
+                self.logs.checkpoints.failed.remove(&(kind, directory));
                 self.report_recovery_points(turn, directory, waiting);
             }
             (Some(Job::Future { id, to }), Ok(())) => self.on_future_flushed(turn, &id, to),

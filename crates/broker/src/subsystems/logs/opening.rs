@@ -10,7 +10,7 @@ use replication::ReplicaState;
 use storage::{LogConfig, Opened};
 use types::{Offset, TopicIdPartition, TopicPartition, Uuid};
 
-use super::LogDirectories;
+use super::{LogDirectories, RecoveryOffsets};
 use crate::partitions::{Partition, PartitionOptions, ReplicaLog};
 use crate::runtime::Turn;
 
@@ -101,12 +101,10 @@ impl LogDirectories<'_> {
                     config,
                     replica,
                 });
-                // A kill can come between a truncation and the checkpoint of the lowered recovery point.
-                let points = started.points.recovery_points.as_ref();
-                let checkpointed_point = points.and_then(|points| points.get(&partition).copied());
+                // A kill can come between a truncation and its checkpoints, and a power loss can shorten the log.
                 if !was_found {
                     added.awaits_recovery_points = self.awaited_recovery_points(index, &partition);
-                } else if checkpointed_point > Some(added.log.stored.recovery_point()) {
+                } else if RecoveryOffsets::of(&added).are_behind(&started.points, &partition) {
                     added.awaits_recovery_points = Some(self.logs.checkpoints.require_recovery_points());
                 }
                 Some(added)
