@@ -30,6 +30,8 @@ struct Position {
     high_watermark: i64,
     /// The number of power losses that had occurred when the offset was last known to exist.
     power_losses: u64,
+    /// When the last fetch that included the partition was sent.
+    fetched_at: u64,
 }
 
 enum AwaitedReply {
@@ -72,6 +74,18 @@ impl Fetcher {
         }
         let partition = api.random.below(topic.partitions.max(1) as u64) as i32;
         self.positions.entry(TopicIdPartition { topic_id: topic.id, partition }).or_default();
+    }
+
+    /// The partitions that are known to have unread records. If there are none at the end of a run, the one that was
+    /// fetched least recently: the model does not know of records sent without `acks=all` until a client reads them.
+    fn next_to_read(&self, model: &Model) -> Vec<TopicIdPartition> {
+        let end = |id| model.logs.get(id).map(|log| log.shown_end);
+        let behind = self.positions.iter().filter(|(id, at)| at.offset < end(id));
+        let mut ids: Vec<TopicIdPartition> = behind.map(|(id, _)| *id).collect();
+        if ids.is_empty() && model.producing_ended {
+            ids.extend(self.positions.iter().min_by_key(|(_, at)| at.fetched_at).map(|(id, _)| *id));
+        }
+        ids
     }
 
     /// Captures a partition's state when a fetch is sent, for checking the response. Like `fetch_checks::context`, but
@@ -134,8 +148,9 @@ impl Fetcher {
             return api.wake_in_about(50_000);
         }
         for id in ids {
-            let Some(position) = self.positions.get(&id) else { continue };
+            let Some(position) = self.positions.get_mut(&id) else { continue };
             let Some(offset) = position.offset else { continue };
+            position.fetched_at = api.now;
             let session_offset = position.session_offset;
             context.insert(id, self.context(api, id, offset, min_bytes));
             if full || session_offset != Some(offset) {
@@ -329,11 +344,7 @@ impl Program for Fetcher {
     fn wake(&mut self, api: &mut ClientContext<'_>) {
         let mut is_new = false;
         if self.exchange.begin_connection() {
-            // Connect to the leader of a partition that still has unread records.
-            let end = |id| api.model.logs.get(id).map(|log| log.shown_end);
-            let behind = self.positions.iter().filter(|(id, at)| at.offset < end(id));
-            let behind: Vec<TopicIdPartition> = behind.map(|(id, _)| *id).collect();
-            api.connect_to_leader(&behind);
+            api.connect_to_leader(&self.next_to_read(api.model));
             self.uses_session = api.random.one_in(2);
             let any_reused = api.model.topics.iter().any(|topic| topic.is_reused);
             let least = if api.model.is_cluster && any_reused { 13 } else { 4 };
