@@ -81,9 +81,12 @@ impl Log {
         let reset = self
             .write_synced_snapshot(offset, &producers)
             .and_then(|()| self.truncate_fully_and_start_at(offset, now_ms));
-        if reset.is_err() {
-            self.folder.remove(offset, SNAPSHOT)?;
-            return reset;
+        if let Err(error) = reset {
+            // After a fatal error the old segments may be gone, and the next start then needs the snapshot.
+            if !error.is_directory_failed() {
+                self.folder.remove(offset, SNAPSHOT)?;
+            }
+            return Err(error);
         }
         self.snapshots.push(offset);
         self.producers = producers;

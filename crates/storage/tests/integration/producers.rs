@@ -1,6 +1,7 @@
 //! Idempotent and transactional producers: retries, sequences, epochs, markers, snapshots.
 
 use platform::FileSystem;
+use platform::memory::Fault;
 use records::Compression;
 use storage::{
     AppendContext, Appended, DirectoryKind, Log, LogConfig, LogDirectory, Marker, partition_directory,
@@ -573,6 +574,35 @@ fn a_new_replica_that_is_truncated_to_its_start_knows_a_producer_that_wrote_on()
         replica.truncate_to(Offset(1), 0).unwrap();
         assert_eq!(send(&mut replica, (1, 0, 0, false), 1), Ok((0, true)));
     }
+}
+
+#[test]
+fn a_reset_that_fails_keeps_the_old_records_or_the_new_producers() {
+    let config = LogConfig::default();
+    let mut leader = create(&system(), &config);
+    send(&mut leader, (1, 0, 0, false), 10).unwrap();
+    leader.delete_records(Offset(10), Offset(10)).unwrap();
+    let encoded = leader.encode_deleted_producers().unwrap();
+    let mut resets_after_failure = 0;
+    for call in 0.. {
+        let system = system();
+        let mut log = create(&system, &config);
+        append_records(&mut log, 1, 0);
+        log.roll(0).unwrap();
+        log.flush(0).unwrap();
+        system.plan_fault(call, Fault::Error);
+        let producers = storage::decode_deleted_producers(&encoded).unwrap();
+        if log.reset_with_producers(Offset(10), producers, 0).is_ok() {
+            break;
+        }
+        drop(log);
+        let (mut log, _) = reopen(&system, &config, Offset(0), false);
+        if log.start_offset() == Offset(10) {
+            assert_eq!(send(&mut log, (1, 0, 0, false), 10), Ok((0, true)), "call {call}");
+            resets_after_failure += 1;
+        }
+    }
+    assert!(resets_after_failure > 0, "the faults must reach the removals");
 }
 
 #[test]
