@@ -111,5 +111,6 @@ pub(super) fn run_background_work(broker: &mut Broker, turn: &mut Turn, cleaner:
     logs.send_directory_assignments(turn, cluster, partitions, controller);
     let mut directories = logs.log_directories(cluster, partitions);
     directories.limit_open_files(turn, requests.connections.len());
+    directories.checkpoint_truncations(turn);
     directories.start_flushes(turn);
 }

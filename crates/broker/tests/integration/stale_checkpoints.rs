@@ -77,6 +77,32 @@ fn a_truncation_lowers_the_cleaners_checkpoint_of_a_topic_without_compaction() {
     assert_eq!(checkpoint(&cluster).unwrap(), "0\n1\nt 0 1\n");
 }
 
+#[test]
+fn logs_that_are_truncated_together_share_their_checkpoint_writes() {
+    let mut cluster = Cluster::new(2, 1);
+    let names = Vec::from_iter((0..30).map(|number| format!("t{number}")));
+    let topics = Vec::from_iter(names.iter().map(|name| cluster.create_topic(name, &[1, 2], &[])));
+    cluster.kill(2, false);
+    cluster.fence(2, true);
+    let client = cluster.connect(1, 0);
+    for (name, &topic) in names.iter().zip(&topics) {
+        cluster.elect(topic, 1, &[1]);
+        let response = cluster.call(client, 10, produce_request(name, 0, batch(&["x"]), -1));
+        assert_eq!(first_error(&response), ErrorCode::None);
+    }
+    cluster.pass(61_000);
+    for &topic in &topics {
+        cluster.elect(topic, 2, &[2]);
+    }
+
+    cluster.checkpoint_writes.clear();
+    cluster.start(2);
+    cluster.fence(2, false);
+    cluster.pass(3000);
+    assert!(topics.iter().all(|&topic| cluster.in_sync(topic) == [1, 2]), "{:?}", cluster.log);
+    assert!((1..10).contains(&cluster.checkpoint_writes[&1]), "{:?}", cluster.checkpoint_writes);
+}
+
 fn produce_to(node: &mut Node, topic: &str) -> ErrorCode {
     let connection = node.connect(0);
     first_error(&node.call(connection, 10, produce_request(topic, 0, batch(&["a"]), -1)))

@@ -31,6 +31,8 @@ pub(crate) struct Checkpoints {
     /// The sequence number of the first recovery point checkpoint after the most recent truncation or removal of a log.
     /// This shard waits until that checkpoint has been written.
     required: u64,
+    /// True if a truncation has lowered a log's offsets since this shard last sent the entries of all files.
+    has_truncations: bool,
     /// Maps the name of each removed log to the sequence number of the first recovery point checkpoint after its
     /// removal. The entry is dropped once that checkpoint is written. Every shard tracks the names of deleted topics,
     /// because a new topic with the same name may be placed on different shards.
@@ -98,8 +100,17 @@ impl LogDirectories<'_> {
 
     /// Sends this shard's entries for all checkpoint files to shard 0, which writes the files immediately.
     pub fn rewrite_checkpoints(&mut self, turn: &mut Turn) {
+        self.logs.checkpoints.has_truncations = false;
         for kind in KINDS {
             self.checkpoint_at_once(turn, kind);
+        }
+    }
+
+    /// Rewrites the files once for all truncations of a turn. Each file lists every partition, and one fetch response
+    /// can truncate thousands of logs.
+    pub fn checkpoint_truncations(&mut self, turn: &mut Turn) {
+        if self.logs.checkpoints.has_truncations {
+            self.rewrite_checkpoints(turn);
         }
     }
 
@@ -174,6 +185,11 @@ impl LogDirectories<'_> {
         if self.cluster.is_stopping && occasion != Occasion::Shutdown {
             return;
         }
+        let has_recovery_points = kind == CheckpointKind::RecoveryPoint;
+        if has_recovery_points {
+            // The next recovery points unblock the truncated logs, so the other files must come first.
+            self.checkpoint_truncations(turn);
+        }
         let entry = |partition: &Partition| {
             let log = &partition.log.stored;
             let offset = match kind {
@@ -196,7 +212,6 @@ impl LogDirectories<'_> {
             (!partition.offline).then_some((partition.directory, topic, partition.id.partition, offset.0))
         };
         let entries = self.partitions.iter().filter_map(entry).chain(self.unopened_entries(kind)).collect();
-        let has_recovery_points = kind == CheckpointKind::RecoveryPoint;
         self.logs.checkpoints.sent += u64::from(has_recovery_points);
         // Always wait for the first checkpoint after startup, because the file from the previous run may contain
         // recovery points of logs that have since been removed.
@@ -374,18 +389,10 @@ impl LogDirectories<'_> {
         self.truncate_future(turn, &id);
         let Some(partition) = self.partitions.at_mut(slot) else { return };
         let after = RecoveryOffsets::of(partition);
-        let is_lowered = |kind| after.get(kind) < before.get(kind);
-        if KINDS.into_iter().any(is_lowered) {
-            // A truncation while an image is applied must not use up the sequence number of a rewrite of all files.
-            self.remove_old_checkpoints(turn);
-            let Some(partition) = self.partitions.at_mut(slot) else { return };
+        if KINDS.into_iter().any(|kind| after.get(kind) < before.get(kind)) {
             // The files still have the higher offsets, so appends wait until they are rewritten.
             partition.awaits_recovery_points = Some(self.logs.checkpoints.require_recovery_points());
-            for kind in KINDS {
-                if is_lowered(kind) || kind == CheckpointKind::RecoveryPoint {
-                    self.checkpoint_at_once(turn, kind);
-                }
-            }
+            self.logs.checkpoints.has_truncations = true;
         }
         self.logs.disk.request_flush(directory, slot);
         self.partitions.mark_changed(slot);

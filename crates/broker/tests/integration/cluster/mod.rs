@@ -67,6 +67,8 @@ pub struct Cluster {
     pub uncached: BTreeMap<i32, u64>,
     /// The same for the ranges that it has begun to write, but keeps cached.
     pub written_back: BTreeMap<i32, u64>,
+    /// The number of checkpoint files that each node has written.
+    pub checkpoint_writes: BTreeMap<i32, u64>,
     /// While this is `Some`, flushes are collected here and do not run.
     held_flushes: Option<Vec<(i32, usize, Effect)>>,
     shards: u16,
@@ -136,6 +138,7 @@ impl Cluster {
             lost: BTreeSet::new(),
             uncached: BTreeMap::new(),
             written_back: BTreeMap::new(),
+            checkpoint_writes: BTreeMap::new(),
             properties: Vec::new(),
             settings,
             racks,
@@ -593,6 +596,7 @@ impl Cluster {
                 }
                 Effect::WriteFile { token, path, content, .. } => {
                     self.nodes[&node].files.write_atomically(&path, &content).unwrap();
+                    *self.checkpoint_writes.entry(node).or_default() += 1;
                     self.events.push_back((node, shard, Event::DiskDone { token, result: Ok(()) }));
                 }
                 Effect::Clean { mut cleaning, bytes } => {
