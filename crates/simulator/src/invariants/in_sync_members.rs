@@ -143,7 +143,8 @@ impl InSyncMembers {
         // `eligible.leader.replicas.version` can put a replica back in sync before it is elected.
         let is_new_start = before.leader_epoch != partition.leader_epoch || before.in_sync.is_empty();
         if may_lack_records && is_new_start {
-            committed.offset = 0;
+            // With the new epoch, because the old leader can still report its high watermark.
+            *committed = Committed { epoch: committed.epoch.max(partition.leader_epoch), offset: 0 };
         }
         let committed = *committed;
         let is_elected =
@@ -254,6 +255,23 @@ mod tests {
             assert!(update(&mut members, &[(0, 1, epoch, 5, 9)], &[0]));
             let found = members.check_change(&ID, &partition(epoch, &[0]), &partition(epoch, &[0, 1]));
             assert_eq!(found.is_ok(), holds, "{is_lossless} {epoch} {follower:?}");
+        }
+    }
+
+    #[test]
+    fn a_leader_that_was_replaced_uncleanly_commits_nothing_more() {
+        for (is_unclean, holds) in [(true, true), (false, false)] {
+            let mut members = members(true);
+            if is_unclean {
+                members.allow_loss(ID);
+            }
+            let leaderless = PartitionState { leader: None, ..partition(3, &[1]) };
+            let elected = PartitionState { leader: Some(1), ..partition(4, &[1]) };
+            assert!(update(&mut members, &[(1, 1, 1, 0, 4), (0, 1, 1, 8, 9)], &[0]));
+            _ = members.check_change(&ID, &partition(1, &[0]), &leaderless);
+            // The old leader does not have the new image yet.
+            assert!(update(&mut members, &[(0, 1, 1, 8, 9)], &[0]));
+            assert_eq!(members.check_change(&ID, &leaderless, &elected).is_ok(), holds);
         }
     }
 }
