@@ -7,7 +7,7 @@ use balancer::state::{Change, Intent, Key, Trigger, alter_request};
 use metadata::image::{ConfigResource, MetadataImage};
 use platform::Random;
 use protocol::messages::IncrementalAlterConfigsRequest;
-use protocol::{ApiKey, Response};
+use protocol::{ApiKey, ErrorCode, Response};
 
 use super::Program;
 use super::cluster_drills::requests::set_config;
@@ -28,7 +28,8 @@ const MODE: &str = "barnabas.balancer.mode";
 
 struct BalancerOperator {
     setup: Setup,
-    exchange: Exchange<()>,
+    /// The pending request has a job's change, or else a setting.
+    exchange: Exchange<Option<Change>>,
     next_request_at: u64,
     crashes: u32,
 }
@@ -143,12 +144,12 @@ impl BalancerOperator {
         &self,
         api: &mut ClientContext<'_>,
         image: &MetadataImage,
-    ) -> Option<IncrementalAlterConfigsRequest> {
+    ) -> Option<(IncrementalAlterConfigsRequest, Option<Change>)> {
         let mut write = follow_added_broker(api.model, image).or_else(|| allow_drain(api.model, image));
         if write.is_none() && api.model.faults_ended {
             write = job_to_cancel(api.model, image, api.now).map(Change::delete);
             if write.is_none() {
-                return self.change_settings(image);
+                return Some((self.change_settings(image)?, None));
             }
         }
         let change = write.or_else(|| draw_job(api, image))?;
@@ -159,7 +160,7 @@ impl BalancerOperator {
         {
             api.model.balancing.cancelled_factors.insert(topic);
         }
-        Some(alter_request(&[change]))
+        Some((alter_request(std::slice::from_ref(&change)), Some(change)))
     }
 
     fn crash_controller_after_move(&mut self, api: &mut ClientContext<'_>, image: &MetadataImage) {
@@ -184,24 +185,27 @@ impl Program for BalancerOperator {
             return;
         }
         self.next_request_at = api.now + SECOND / 5 + api.random.below(SECOND / 2);
-        let Some(request) = self.next_request(api, &image) else { return };
+        let Some((request, change)) = self.next_request(api, &image) else { return };
         if self.exchange.begin_connection() {
             api.connect();
         }
-        self.exchange.send(api, 1, request, ());
+        self.exchange.send(api, 1, request, change);
     }
 
     fn on_reply(&mut self, api: &mut ClientContext<'_>, reply: Reply) {
-        self.exchange.answered(api, &reply, NAME);
+        let mut change = self.exchange.answered(api, &reply, NAME).flatten();
         if let Response::IncrementalAlterConfigs(response) = &reply.response {
             for one in &response.responses {
                 api.count_error(ApiKey::IncrementalAlterConfigs, one.error_code);
+                if one.error_code == ErrorCode::RequestTimedOut.code() {
+                    api.model.balancing.delayed_changes.extend(change.take());
+                }
             }
         }
     }
 
-    fn on_closed(&mut self, _: &mut ClientContext<'_>) {
-        self.exchange.on_closed();
+    fn on_closed(&mut self, api: &mut ClientContext<'_>) {
+        api.model.balancing.delayed_changes.extend(self.exchange.on_closed().flatten());
     }
 
     fn progress(&self, _: &Model) -> Progress {

@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use balancer::state::{Intent, Key, OwnMove};
+use balancer::state::{self, Intent, Key, OwnMove};
 use metadata::image::{ConfigResource, MetadataImage, Partition};
 use types::{TopicIdPartition, Uuid};
 
@@ -22,6 +22,8 @@ pub struct Balancing {
     pub is_used: bool,
     /// The topics whose replication factor job the operator has asked to cancel.
     pub cancelled_factors: BTreeSet<Uuid>,
+    /// The operator's changes that timed out or got no response. They may still reach the controller after later ones.
+    pub delayed_changes: Vec<state::Change>,
     /// When the replicas of a partition last changed for the balancer.
     pub changed_at: u64,
     /// Since when the run has waited for the balancer.
@@ -221,11 +223,17 @@ impl Balancing {
             let has_ended = !factors.contains_key(&id) && !self.cancelled_factors.contains(&id);
             let Some(topic) = after.topics.by_id(id).filter(|_| has_ended) else { continue };
             // The batch that ends the job may already start a move of another one.
-            let has_factor = |one: &Partition| {
-                one.replicas.len() - one.adding_replicas.len() == factor
-                    && one.target_replicas().len() == factor
+            let has_factor = |factor: usize| {
+                topic.partitions.values().all(|one| {
+                    one.replicas.len() - one.adding_replicas.len() == factor
+                        && one.target_replicas().len() == factor
+                })
             };
-            if !topic.partitions.values().all(|one| has_factor(one)) {
+            // A delayed request can replace the job with one that ends in the same step.
+            let actual = topic.partitions.values().next().map_or(0, |one| one.target_replicas().len());
+            let may_be_replaced =
+                self.delayed_changes.contains(&state::Change::replication_factor(id, actual));
+            if !has_factor(if may_be_replaced { actual } else { factor }) {
                 return Err(format!("the job for {factor} replicas ends too early: {topic:?}"));
             }
             self.events.push("replication factor reached".into());
