@@ -8,7 +8,7 @@ use crate::code::RaftErrorCode;
 use crate::connections::RequestKind;
 use crate::machine::{Fatal, Raft, RaftTurn, Requester};
 use crate::message::{Body, Request, VoteRequest};
-use crate::role::{Role, RoleName, Tally};
+use crate::role::{Prospective, Role, RoleName, Tally};
 
 impl Raft {
     pub(crate) fn on_vote(&mut self, requester: &Requester, request: &VoteRequest, turn: &mut RaftTurn<'_>) {
@@ -122,10 +122,13 @@ impl Raft {
 
     fn give_up_pre_vote(&mut self, turn: &mut RaftTurn<'_>) {
         let Role::Prospective(role) = &self.role else { return };
-        let vote = role.vote;
+        let Prospective { vote, has_leader_resigned, .. } = *role;
         match role.leader.clone() {
             Some((id, endpoints)) if !endpoints.is_empty() => {
-                self.become_follower(self.epoch, id, endpoints, vote, turn)
+                self.become_follower(self.epoch, id, endpoints, vote, turn);
+                if let Role::Follower(role) = &mut self.role {
+                    role.has_leader_resigned = has_leader_resigned;
+                }
             }
             leader => self.become_unattached(self.epoch, leader.map(|(id, _)| id), vote, turn),
         }

@@ -45,6 +45,8 @@ pub struct Unattached {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Prospective {
     pub leader: Option<(NodeId, Vec<Endpoint>)>,
+    /// Kept for the follower that this node becomes again if it loses the pre-vote.
+    pub has_leader_resigned: bool,
     pub vote: Option<ReplicaKey>,
     pub tally: Tally,
     pub deadline: u64,

@@ -177,7 +177,8 @@ impl Raft {
         let vote = self.persisted().vote;
         let tally = Tally::new(self.quorum.voters(), self.settings.key.id);
         let deadline = self.election_deadline(turn);
-        self.set_role(Role::Prospective(Prospective { leader, vote, tally, deadline }));
+        let has_leader_resigned = matches!(&self.role, Role::Follower(role) if role.has_leader_resigned);
+        self.set_role(Role::Prospective(Prospective { leader, has_leader_resigned, vote, tally, deadline }));
     }
 
     /// Increments the epoch and enters the Candidate role to request votes.

@@ -369,6 +369,21 @@ fn the_second_successor_supports_the_first_or_stands_sooner() {
 }
 
 #[test]
+fn a_first_successor_that_was_refused_stands_again_if_the_second_cannot_win() {
+    let mut node = node_in_role("follower 3 leader 2 fetched");
+    deliver(&mut node, "end 3 leader 2 to 1 3");
+    node.wait();
+    // The old leader has a longer log, and node 3 has not heard of the resignation yet.
+    node.answer_vote(2, false);
+    node.answer_vote(3, false);
+    assert_eq!(node.raft.role(), RoleName::Follower);
+    let refused_ms = node.now_ms;
+    deliver(&mut node, "pre-vote 3 from 3 log 2@9");
+    node.wait();
+    assert_eq!((node.raft.role(), node.now_ms - refused_ms), (RoleName::Prospective, 50));
+}
+
+#[test]
 fn an_observer_looks_for_the_leader_among_the_voters_in_its_log() {
     let state = QuorumState { epoch: LeaderEpoch(2), leader: None, vote: None };
     let mut node = Node::start_as(Settings::new(key(7), endpoints(7)), state);
