@@ -102,6 +102,9 @@ impl SchemaProducer {
         let code = answer.error_code;
         api.count_error(ApiKey::Produce, code);
         let end = self.unanswered.front().map_or(0, |(_, end)| *end);
+        // A deposed leader lacks the batches that its successor has acknowledged.
+        let is_leader =
+            api.model.schema_ids.partition.is_some_and(|id| api.model.is_led_by(&id, api.machine));
         let wrong = match (ErrorCode::from(code), self.id) {
             (ErrorCode::None, Some(id)) => {
                 self.unanswered.pop_front();
@@ -120,7 +123,9 @@ impl SchemaProducer {
                 api.log_line(|| format!("{TOPIC} has forgotten the batch before sequence {end}"));
                 return drop(self.unanswered.pop_front());
             }
-            (ErrorCode::OutOfOrderSequenceNumber, _) => "has let a batch overtake another of its connection",
+            (ErrorCode::OutOfOrderSequenceNumber, _) if is_leader => {
+                "has let a batch overtake another of its connection"
+            }
             _ => {
                 api.close();
                 return self.on_closed(api);
