@@ -44,7 +44,10 @@ impl Controller {
     fn remove_from_isrs_with_leader(&self, broker: i32) -> Vec<MetadataRecord> {
         self.partition_changes(|topic, index, partition| {
             let is_unchanged = partition.leader == NO_LEADER || !partition.in_sync_replicas.contains(&broker);
-            if is_unchanged { None } else { self.remove_fenced_from_isr(topic, index, partition, broker) }
+            if is_unchanged {
+                return None;
+            }
+            self.remove_from_isr(topic, index, partition, broker, RemovalReason::Fenced)
         })
     }
 
@@ -65,18 +68,6 @@ impl Controller {
             change.unclean_shutdown = vec![broker];
         }
         change.build()
-    }
-
-    /// Removes `broker`, which is fenced, from the in-sync replicas of one partition. It can stay an eligible leader
-    /// replica.
-    pub(super) fn remove_fenced_from_isr(
-        &self,
-        topic: &Topic,
-        index: i32,
-        partition: &Partition,
-        broker: i32,
-    ) -> Option<MetadataRecord> {
-        self.remove_from_isr(topic, index, partition, broker, RemovalReason::Fenced)
     }
 
     /// Called when `broker` becomes active again, to elect it as the leader of leaderless partitions. As the new

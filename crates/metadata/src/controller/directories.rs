@@ -3,6 +3,8 @@
 //! A replica that leaves a failed or removed directory for another one starts with an empty log there. It is no longer
 //! trusted to have the committed records, even if its broker has shut down cleanly.
 
+use std::collections::BTreeSet;
+
 use protocol::ErrorCode;
 use protocol::messages::assign_replicas_to_dirs_response as response;
 use protocol::messages::{AssignReplicasToDirsRequest, AssignReplicasToDirsResponse};
@@ -29,7 +31,7 @@ impl Controller {
             return Outcome::without_records(reply);
         };
         let mut records = Vec::new();
-        let mut offline = Vec::new();
+        let mut seen = BTreeSet::new();
         for directory in &request.directories {
             let mut topics = Vec::with_capacity(directory.topics.len());
             for topic_request in &directory.topics {
@@ -38,6 +40,9 @@ impl Controller {
                     let index = one.partition_index;
                     let outcome = self.replica_of(broker, topic_request.topic_id, index).and_then(
                         |(topic, partition)| {
+                            if !seen.insert((topic.id, index)) {
+                                return Err(ErrorCode::InvalidRequest);
+                            }
                             let is_postponed =
                                 self.is_assignment_postponed(topic, partition, broker, directory.id);
                             let assigned = (!is_postponed).then_some(directory.id);
@@ -45,9 +50,6 @@ impl Controller {
                             if is_postponed {
                                 // The broker tries again.
                                 return Err(ErrorCode::LeaderNotAvailable);
-                            }
-                            if !broker.has_online_directory(directory.id) {
-                                offline.push((topic, index, partition));
                             }
                             Ok(())
                         },
@@ -58,12 +60,6 @@ impl Controller {
                 topics.push(response::TopicData { topic_id: topic_request.topic_id, partitions });
             }
             reply.directories.push(response::DirectoryData { id: directory.id, topics });
-        }
-        // A replica in an unknown or failed directory cannot be in sync, so it is removed from the in-sync replicas.
-        for (topic, index, partition) in offline {
-            if partition.in_sync_replicas.contains(&broker.id) {
-                records.extend(self.remove_fenced_from_isr(topic, index, partition, broker.id));
-            }
         }
         Outcome::splittable(records, reply)
     }
@@ -110,11 +106,16 @@ impl Controller {
         broker: &Broker,
         directory: Option<Uuid>,
     ) -> Option<MetadataRecord> {
-        let partition_context = self.partition_context(topic);
+        let mut partition_context = self.partition_context(topic);
+        // A replica in an unknown or failed directory can neither be in sync nor be elected.
+        let is_offline = directory.is_some_and(|directory| !broker.has_online_directory(directory));
+        partition_context.leaving = is_offline.then_some(broker.id);
         let election = self.automatic_election(&topic.name);
         let mut change = PartitionChange::new(topic.id, index, partition, &partition_context, election);
         change.directories.extend(directory.map(|directory| (broker.id, directory)));
-        if directory.is_none_or(|directory| is_replacement(partition, broker, directory)) {
+        if is_offline {
+            change.isr.retain(|id| *id != broker.id);
+        } else if directory.is_none_or(|directory| is_replacement(partition, broker, directory)) {
             change.unclean_shutdown = vec![broker.id];
             // If there is a leader, it has put the replica into the ISR with its new log.
             if partition.leader == NO_LEADER {

@@ -118,6 +118,8 @@ impl<'a> PartitionChange<'a> {
         }
     }
 
+    /// The record may also end a reassignment or elect a leader. So a second change of the partition must not be
+    /// computed until this one has been applied.
     pub fn build(mut self) -> Option<MetadataRecord> {
         let mut record = PartitionChangeRecord {
             partition_id: self.index,

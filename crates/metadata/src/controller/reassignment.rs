@@ -1,7 +1,7 @@
 //! AlterPartitionReassignments (KIP-455): new replicas are added first, and the old ones are removed when the new
 //! ones are in sync.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use protocol::ErrorCode;
 use protocol::messages::alter_partition_reassignments_response::{
@@ -61,27 +61,36 @@ impl Controller {
             ..AlterPartitionReassignmentsResponse::default()
         };
         let mut records = Vec::new();
+        let mut accepted = BTreeMap::new();
         for topic_request in &request.topics {
             let mut partitions = Vec::with_capacity(topic_request.partitions.len());
             for one in &topic_request.partitions {
-                let outcome =
-                    self.find(&topic_request.name, one.partition_index).and_then(|(topic, partition)| {
+                let index = one.partition_index;
+                let key = (&topic_request.name, index);
+                let outcome = match accepted.get(&key) {
+                    Some(target) if *target == &one.replicas => Ok(None),
+                    Some(_) => {
+                        let message =
+                            format!("The request has two targets for {}:{index}.", topic_request.name);
+                        Err(ApiError::new(ErrorCode::InvalidRequest, message))
+                    }
+                    None => self.find(&topic_request.name, index).and_then(|(topic, partition)| {
                         match &one.replicas {
-                            Some(target) => {
-                                self.reassign(topic, one.partition_index, partition, target, allow_change)
-                            }
-                            None => self.cancel_reassignment(topic, one.partition_index, partition),
+                            Some(target) => self.reassign(topic, index, partition, target, allow_change),
+                            None => self.cancel_reassignment(topic, index, partition),
                         }
-                    });
+                    }),
+                };
                 let error = match outcome {
                     Ok(record) => {
+                        accepted.insert(key, &one.replicas);
                         records.extend(record);
                         None
                     }
                     Err(error) => Some(error),
                 };
                 partitions.push(ReassignablePartitionResponse {
-                    partition_index: one.partition_index,
+                    partition_index: index,
                     error_code: error.as_ref().map_or(0, |error| error.code.code()),
                     error_message: error.as_ref().and_then(ApiError::text),
                 });

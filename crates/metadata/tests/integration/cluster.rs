@@ -481,7 +481,7 @@ fn directories_and_unregistration() {
     // The broker has not registered this directory, so the replica there cannot be in sync.
     let (lines, code) = assign(&mut node, 2, Uuid([77; 16]), 0);
     assert_eq!(code, 0);
-    assert_eq!(lines, ["PartitionChange t-0 directories=2", "PartitionChange t-0 isr=[1]"]);
+    assert_eq!(lines, ["PartitionChange t-0 isr=[1] directories=2"]);
     assert_eq!(alter_isr(&mut node, 1, "t", &[1, 2]), (vec![], ErrorCode::IneligibleReplica.code()));
     assert_eq!(assign(&mut node, 2, Uuid([102; 16]), 0).1, 0);
     assert_eq!(alter_isr(&mut node, 1, "t", &[1, 2]).1, 0);

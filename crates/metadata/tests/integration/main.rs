@@ -15,6 +15,7 @@ mod manual;
 mod mirrors;
 mod random;
 mod recovery;
+mod repeated_changes;
 mod tiered_storage;
 mod tokens;
 mod topic_policy;
