@@ -14,7 +14,7 @@ use crate::invariants::contents::{self, Seen};
 use crate::invariants::{producers, reassignments};
 use crate::model::Model;
 use crate::node::directory_of;
-use crate::world::{MachineIndex, World};
+use crate::world::{MachineIndex, SECOND, World};
 
 /// Leader and replicas of a partition in a metadata image, given as machines instead of node ids.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -164,6 +164,14 @@ impl World {
         for machine in joined.filter(|machine| is_ready(machine)).copied().collect::<Vec<_>>() {
             self.model.uncertain_replicas.remove(&(*id, machine));
         }
+    }
+
+    /// Whether a node may not know of a partition's last change yet. The periodic election of preferred leaders can
+    /// come just before the end of a run.
+    pub fn has_recent_partition_change(&self) -> bool {
+        // A run whose partitions never stop changing must end too.
+        let may_wait = self.now < self.model.settled_at.saturating_add(60 * SECOND);
+        may_wait && self.model.partitions_changed_at.values().any(|at| self.now < at + SECOND / 10)
     }
 
     /// Checks the disks of all machines against each other, and against the records that are guaranteed to survive.

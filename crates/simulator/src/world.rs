@@ -376,6 +376,9 @@ impl World {
             WorldEvent::CheckRollingRestart => self.check_rolling_restart(),
             WorldEvent::ProducingEnds => self.model.producing_ended = true,
             WorldEvent::End if !self.has_tiering_caught_up() => self.schedule(SECOND / 2, WorldEvent::End),
+            WorldEvent::End if self.has_recent_partition_change() => {
+                self.schedule(SECOND / 5, WorldEvent::End)
+            }
             WorldEvent::End => self.finish(),
         }
     }
