@@ -23,7 +23,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Args;
 use serde::{Deserialize, Serialize};
 
@@ -59,7 +59,7 @@ impl MeasuredSystem {
 
 #[derive(Args)]
 pub struct BrokerBench {
-    /// Only run loads whose names begin with one of these
+    /// Only run these loads. The beginning of names, such as `produce`, stands for all of them
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Number of runs of each load against each broker
@@ -113,13 +113,7 @@ impl BrokerBench {
             }
             return Ok(());
         }
-        let wanted = |name: &str| {
-            self.only.is_empty() || self.only.iter().any(|start| name.starts_with(start.as_str()))
-        };
-        let loads: Vec<_> = all.iter().filter(|load| wanted(load.name)).collect();
-        if loads.is_empty() {
-            bail!("no load begins with {}; --list shows all loads", self.only.join(" or "));
-        }
+        let loads = select(all, &self.only)?;
         if let Some(baseline) = &self.baseline {
             ensure!(baseline.is_file(), "--baseline needs a binary, and {} is none", baseline.display());
             ensure!(!self.without.contains(&Kind::Barnabas), "--baseline contradicts --without barnabas");
@@ -278,6 +272,19 @@ impl BrokerBench {
     }
 }
 
+/// A load's own name selects only that load, so that `hang` does not also run `hang-500`.
+fn select<'a>(all: &'a [Load], names: &[String]) -> Result<Vec<&'a Load>> {
+    let selects = |name: &str, load: &Load| {
+        let is_whole = all.iter().any(|known| known.name == name);
+        if is_whole { load.name == name } else { load.name.starts_with(name) }
+    };
+    for name in names {
+        let is_known = all.iter().any(|load| selects(name, load));
+        ensure!(is_known, "no load begins with {name}; --list shows all loads");
+    }
+    Ok(all.iter().filter(|load| names.is_empty() || names.iter().any(|name| selects(name, load))).collect())
+}
+
 /// Describes the version under test and the machine's hardware, because figures from different machines cannot be
 /// compared.
 fn version_and_hardware() -> Result<String> {
@@ -291,4 +298,22 @@ fn version_and_hardware() -> Result<String> {
         "Barnabas {} and Kafka on Java {java} ran on a machine with {count} processors ({model})",
         env!("CARGO_PKG_VERSION")
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_selects_its_load_or_else_those_that_begin_with_it() {
+        let selected = |names: &str| {
+            let names = Vec::from_iter(names.split_whitespace().map(str::to_owned));
+            let loads = select(cluster::LOADS, &names).ok()?;
+            Some(Vec::from_iter(loads.iter().map(|load| load.name)))
+        };
+        assert_eq!(selected("hang kill-1").unwrap(), ["kill-1", "hang"]);
+        assert_eq!(selected("kill").unwrap(), ["kill-1", "kill-1000"]);
+        assert_eq!(selected("").unwrap().len(), cluster::LOADS.len());
+        assert_eq!(selected("hang misspelled"), None);
+    }
 }
