@@ -63,6 +63,8 @@ prints 2Gi field statefulset/barnabas '.spec.volumeClaimTemplates[0].spec.resour
 switch_security() {
     local values=(--reset-values --set "$new_image,replicas=1,controllers=1,storage.size=2Gi,storage.className=expandable,security.enabled=$1")
     upgrade_fails "delete statefulset barnabas --cascade=foreground" "${values[@]}"
+    # A refused sync of Argo CD leaves this answer in the DNS cache.
+    soon prints "service = " busybox nslookup -type=srv "_controller._tcp.barnabas-nodes.$services."
     kubectl delete statefulset barnabas --cascade=foreground
     upgrade "${values[@]}"
 }
