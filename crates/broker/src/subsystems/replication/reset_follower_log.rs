@@ -5,7 +5,7 @@
 use actor::event::Level;
 use bytes::Bytes;
 use records::Batches;
-use storage::{ProducerState, decode_deleted_producers};
+use storage::{Log, ProducerState, decode_deleted_producers};
 use types::Offset;
 
 use super::Replication;
@@ -19,8 +19,15 @@ pub(crate) fn ends_within_first_batch(partition: &Partition, bytes: &Bytes, lead
     let log = &partition.log;
     let end = log.log_end_offset();
     let first = Batches::new(bytes).next().and_then(Result::ok);
-    (log.log_start_offset() == end || end <= leader_start)
+    (is_empty(&log.stored) || end <= leader_start)
         && first.is_some_and(|batch| batch.base_offset() < end && batch.next_offset() > end)
+}
+
+/// After a crash, a tiered log can have its start offset from before its last reset. If it really had remote records,
+/// it would have their leader epochs.
+fn is_empty(log: &Log) -> bool {
+    let start = if log.latest_epoch().is_some() { log.start_offset() } else { log.local_start_offset() };
+    start == log.end_offset()
 }
 
 struct NewStart {
@@ -70,7 +77,7 @@ impl Replication {
         let Some(partition) = logs.partitions.at(slot) else { return };
         let log = &partition.log.stored;
         // An empty log has its producers from the leader. Any other log has diverged. No producer has written before offset 0.
-        let producers = match log.start_offset() == log.end_offset() && base > Offset::ZERO {
+        let producers = match is_empty(log) && base > Offset::ZERO {
             true => log.producers().as_of(base),
             false => ProducerState::default(),
         };

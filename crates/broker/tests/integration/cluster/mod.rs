@@ -69,6 +69,8 @@ pub struct Cluster {
     pub written_back: BTreeMap<i32, u64>,
     /// The number of checkpoint files that each node has written.
     pub checkpoint_writes: BTreeMap<i32, u64>,
+    /// The first node that logs this text is killed before it gets another event.
+    pub kill_after_logging: Option<&'static str>,
     /// While this is `Some`, flushes are collected here and do not run.
     held_flushes: Option<Vec<(i32, usize, Effect)>>,
     shards: u16,
@@ -143,6 +145,7 @@ impl Cluster {
             settings,
             racks,
             bucket: Default::default(),
+            kill_after_logging: None,
             held_flushes: None,
             shards,
             directories,
@@ -544,6 +547,10 @@ impl Cluster {
     }
 
     fn step(&mut self, node: i32, shard: usize, event: Event) {
+        let has_logged = |text: &str| self.log.iter().any(|(at, line)| *at == node && line.contains(text));
+        if self.kill_after_logging.take_if(|text| has_logged(text)).is_some() {
+            self.kill(node, false);
+        }
         let now = self.now;
         let member = self.nodes.get_mut(&node).unwrap();
         if !member.is_up {

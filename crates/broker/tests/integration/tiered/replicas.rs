@@ -108,6 +108,25 @@ fn a_replica_that_skips_uploaded_records_recognises_their_retries() {
     assert_eq!(test.send_batch(producer(7, 9, false), 0).0, ErrorCode::OutOfOrderSequenceNumber);
 }
 
+/// The follower resets its log to the leader's start offset, and then to the beginning of the batch with that offset.
+#[test]
+fn a_crash_between_two_resets_keeps_the_producers_of_deleted_records() {
+    let mut test = Tiered::new(&[1, 2], &[]);
+    test.stop_follower();
+    test.produce_as(producer(5, 0, false));
+    let client = test.cluster.connect(1, 0);
+    crate::replication::produce(&mut test.cluster, client, &["a", "b", "c"], -1);
+    test.call(2, crate::replication::delete_records_before(2));
+    test.cluster.kill_after_logging = Some("starts again at 2");
+    test.cluster.start(2);
+    test.cluster.pass(1_000);
+    assert!(!test.cluster.nodes[&2].is_up && !test.has_logged("starts again at 1"));
+
+    test.start_follower();
+    test.elect(2, &[2]);
+    assert_eq!(test.send_batch(producer(5, 0, false), 0), (ErrorCode::None, 0), "a retry is recognized");
+}
+
 /// KAFKA-16890: overlapping segments gave a wrong log start. KAFKA-17020: a follower kept its old segments.
 #[test]
 fn leaders_that_roll_at_different_offsets_upload_overlapping_segments() {
