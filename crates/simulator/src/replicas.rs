@@ -166,12 +166,17 @@ impl World {
         }
     }
 
-    /// Whether a node may not know of a partition's last change yet. The periodic election of preferred leaders can
-    /// come just before the end of a run.
+    /// Whether a node or a group may still be reacting to a partition's last change. The periodic election of preferred
+    /// leaders can come just before the end of a run.
     pub fn has_recent_partition_change(&self) -> bool {
         // A run whose partitions never stop changing must end too.
         let may_wait = self.now < self.model.settled_at.saturating_add(60 * SECOND);
-        may_wait && self.model.partitions_changed_at.values().any(|at| self.now < at + SECOND / 10)
+        let duration = |id: &TopicIdPartition| match self.model.offsets_topic {
+            // Members may join their group again at the new coordinator.
+            Some((topic_id, _)) if topic_id == id.topic_id => 3 * SECOND,
+            _ => SECOND / 10,
+        };
+        may_wait && self.model.partitions_changed_at.iter().any(|(id, at)| self.now < at + duration(id))
     }
 
     /// Checks the disks of all machines against each other, and against the records that are guaranteed to survive.
