@@ -41,6 +41,8 @@ pub struct Owner {
     /// For each record of the batch in flight, whether it has a delivery time.
     delayed: Vec<bool>,
     batches_after_faults: u64,
+    /// A partition without any job has no known lag, so it still gets a batch after the last ones.
+    has_jobs: [bool; PARTITIONS as usize],
     next_letter: i64,
     lag: Option<i64>,
 }
@@ -51,10 +53,10 @@ impl Owner {
             return *step;
         }
         self.turns += 1;
+        let has_enough =
+            |partition: i32| self.batches_after_faults >= LAST_BATCHES && self.has_jobs[partition as usize];
         match ROUND[self.turns % ROUND.len()] {
-            Step::Produce(_) if self.batches_after_faults >= LAST_BATCHES || model.producing_ended => {
-                Step::ReadLetters
-            }
+            Step::Produce(partition) if has_enough(partition) || model.producing_ended => Step::ReadLetters,
             step => step,
         }
     }
@@ -117,6 +119,7 @@ impl Owner {
         for one in response.responses.iter().flat_map(|topic| &topic.partition_responses) {
             if one.error_code == 0 {
                 self.batches_after_faults += u64::from(api.model.faults_ended);
+                self.has_jobs[one.index as usize] = true;
                 for (offset, is_delayed) in (one.base_offset..).zip(&self.delayed) {
                     api.model.queues.on_produced((one.index, offset), *is_delayed);
                 }
