@@ -74,6 +74,8 @@ pub(crate) struct Partition {
     /// The offset from which a follower fetches while its log is empty. It may lie inside the leader's first
     /// batch.
     pub fetch_from: Offset,
+    /// The leader's log start offset at which this process has emptied the log and taken the leader's producers.
+    pub reset_to_leader_start: Option<Offset>,
     /// The log end offset at which this follower last asked its leader what is uploaded.
     pub asked_uploaded_at: Option<Offset>,
     /// While the replica is moving to another log directory: the copy being built there.
@@ -139,6 +141,7 @@ impl Partition {
             replica,
             following: None,
             fetch_from: Offset::ZERO,
+            reset_to_leader_start: None,
             asked_uploaded_at: None,
             future: None,
             awaits_recovery_points: None,

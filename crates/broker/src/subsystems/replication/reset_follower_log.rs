@@ -5,7 +5,7 @@
 use actor::event::Level;
 use bytes::Bytes;
 use records::Batches;
-use storage::{Log, ProducerState, decode_deleted_producers};
+use storage::{ProducerState, decode_deleted_producers};
 use types::Offset;
 
 use super::Replication;
@@ -19,15 +19,8 @@ pub(crate) fn ends_within_first_batch(partition: &Partition, bytes: &Bytes, lead
     let log = &partition.log;
     let end = log.log_end_offset();
     let first = Batches::new(bytes).next().and_then(Result::ok);
-    (is_empty(&log.stored) || end <= leader_start)
+    (log.log_start_offset() == end || end <= leader_start)
         && first.is_some_and(|batch| batch.base_offset() < end && batch.next_offset() > end)
-}
-
-/// After a crash, a tiered log can have its start offset from before its last reset. If it really had remote records,
-/// it would have their leader epochs.
-fn is_empty(log: &Log) -> bool {
-    let start = if log.latest_epoch().is_some() { log.start_offset() } else { log.local_start_offset() };
-    start == log.end_offset()
 }
 
 struct NewStart {
@@ -54,6 +47,9 @@ impl Replication {
             false => "the leader's log start offset",
         };
         let producers = decoded.unwrap_or_default();
+        if let Some(partition) = logs.partitions.at_mut(slot) {
+            partition.reset_to_leader_start = Some(offset);
+        }
         self.reset_log_to(
             turn,
             logs,
@@ -74,15 +70,20 @@ impl Replication {
         base: Offset,
         start: Offset,
     ) {
-        let Some(partition) = logs.partitions.at(slot) else { return };
+        let Some(partition) = logs.partitions.at_mut(slot) else { return };
         let log = &partition.log.stored;
+        let is_empty = log.start_offset() == log.end_offset();
         // An empty log has its producers from the leader. Any other log has diverged. No producer has written before offset 0.
-        let producers = match is_empty(log) && base > Offset::ZERO {
+        let producers = match is_empty && base > Offset::ZERO {
             true => log.producers().as_of(base),
             false => ProducerState::default(),
         };
+        // A crash around an earlier reset may have lost the producers too. A fetch from `base` is out of range, so the
+        // leader sends them again, and both resets are repeated.
+        let has_producers = partition.reset_to_leader_start.take() == Some(start) && is_empty;
+        let fetch_from = if has_producers { start } else { Offset::ZERO };
         let what = "the beginning of the batch with the leader's log start offset";
-        self.reset_log_to(turn, logs, slot, NewStart { base, fetch_from: start, producers }, what);
+        self.reset_log_to(turn, logs, slot, NewStart { base, fetch_from, producers }, what);
     }
 
     fn reset_log_to(

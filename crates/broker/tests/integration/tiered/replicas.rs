@@ -108,23 +108,42 @@ fn a_replica_that_skips_uploaded_records_recognises_their_retries() {
     assert_eq!(test.send_batch(producer(7, 9, false), 0).0, ErrorCode::OutOfOrderSequenceNumber);
 }
 
-/// The follower resets its log to the leader's start offset, and then to the beginning of the batch with that offset.
-#[test]
-fn a_crash_between_two_resets_keeps_the_producers_of_deleted_records() {
+/// The follower resets its log to the leader's start offset 3, and then to 2, where the batch with that offset begins.
+/// `stale` is a checkpoint that it has not rewritten yet when it crashes.
+fn crash_after_reset(reset: &'static str, stale: Option<(&str, &str)>) {
     let mut test = Tiered::new(&[1, 2], &[]);
+    test.produce(1);
     test.stop_follower();
     test.produce_as(producer(5, 0, false));
     let client = test.cluster.connect(1, 0);
     crate::replication::produce(&mut test.cluster, client, &["a", "b", "c"], -1);
-    test.call(2, crate::replication::delete_records_before(2));
-    test.cluster.kill_after_logging = Some("starts again at 2");
+    test.call(2, crate::replication::delete_records_before(3));
+    test.cluster.kill_after_logging = Some(reset);
     test.cluster.start(2);
     test.cluster.pass(1_000);
-    assert!(!test.cluster.nodes[&2].is_up && !test.has_logged("starts again at 1"));
+    assert!(!test.cluster.nodes[&2].is_up);
+    if let Some((path, text)) = stale {
+        test.cluster.nodes[&2].files.write_atomically(path.as_ref(), text.as_bytes()).unwrap();
+    }
 
     test.start_follower();
     test.elect(2, &[2]);
-    assert_eq!(test.send_batch(producer(5, 0, false), 0), (ErrorCode::None, 0), "a retry is recognized");
+    assert_eq!(test.send_batch(producer(5, 0, false), 0), (ErrorCode::None, 1), "a retry is recognized");
+}
+
+#[test]
+fn a_crash_between_two_resets_keeps_the_producers_of_deleted_records() {
+    crash_after_reset("starts again at 3", None);
+}
+
+#[test]
+fn a_crash_between_two_resets_keeps_the_producers_despite_old_leader_epochs() {
+    crash_after_reset("starts again at 3", Some(("/data/t-0/leader-epoch-checkpoint", "0\n1\n1 0\n")));
+}
+
+#[test]
+fn a_crash_after_two_resets_keeps_the_producers_despite_the_start_offset_of_the_first() {
+    crash_after_reset("starts again at 2", Some(("/data/log-start-offset-checkpoint", "0\n1\nt 0 3\n")));
 }
 
 /// KAFKA-16890: overlapping segments gave a wrong log start. KAFKA-17020: a follower kept its old segments.
