@@ -30,9 +30,13 @@ impl World {
         let whole: usize = batches.iter().map(|batch| batch.bytes().len()).sum();
         // Append nothing if the log ends with a torn batch, which recovery is going to truncate.
         let Some(last) = batches.last().filter(|_| whole == content.len()) else { return };
+        // A leader may have begun a later epoch at the end of the log.
+        let checkpoint = segment.path.with_file_name(storage::LEADER_EPOCH);
+        let epochs = storage::read_epochs(files, &checkpoint).unwrap_or_default();
+        let begun = epochs.iter().rfind(|(_, start)| *start == last.next_offset());
         let bytes = stray_batches::batch(BatchOptions {
             base_offset: last.next_offset(),
-            leader_epoch: last.leader_epoch(),
+            leader_epoch: begun.map_or(last.leader_epoch(), |(epoch, _)| *epoch),
             producer_id: ProducerId(1000 + random.below(3) as i64),
             producer_epoch: ProducerEpoch(0),
             base_sequence: 0,
