@@ -9,10 +9,12 @@ use crate::support::subject::cpu_seconds;
 
 /// A JVM is warm when its compilers take less than this part of its CPU time.
 const COMPILER_SHARE_MAX: f64 = 0.05;
+/// The share must stay that low for this long, because the compilers pause while the JVM collects new profiles.
+const QUIET_TIME_MIN: Duration = Duration::from_secs(8);
 const TIME_MAX: Duration = Duration::from_secs(90);
 const LONGER_TIME_MAX: Duration = Duration::from_secs(240);
-/// This bounds the disk space of a load that produces.
-const PASSES_MAX: usize = 24;
+/// This bounds the disk space of a load that produces, to about 16 GiB.
+const PASSES_MAX: usize = 64;
 
 /// Repeats `pass` while the JIT compilers of these processes work. Without a JVM, it runs once.
 pub fn warm_up<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> Result<()> {
@@ -26,12 +28,17 @@ pub fn warm_up_longer<T>(processes: &[u32], pass: impl FnMut() -> Result<T>) -> 
 
 fn warm_up_within<T>(limit: Duration, processes: &[u32], mut pass: impl FnMut() -> Result<T>) -> Result<()> {
     let began = Instant::now();
+    let mut quiet_since = began;
     for passes in 1.. {
         let before = Usage::of(processes)?;
         pass()?;
         let after = Usage::of(processes)?;
         let share = (after.compilers - before.compilers) / (after.all - before.all).max(0.01);
-        if share < COMPILER_SHARE_MAX {
+        if share >= COMPILER_SHARE_MAX {
+            quiet_since = Instant::now();
+        }
+        let has_jvm = after.compilers > 0.0;
+        if !has_jvm || quiet_since.elapsed() >= QUIET_TIME_MIN {
             break;
         }
         if passes == PASSES_MAX || began.elapsed() > limit {
