@@ -47,13 +47,14 @@ pub enum Need {
     CargoDeny,
     Go,
     Java,
+    Kerberos,
     Node,
     Python,
     /// Without the database, the tests of named time zones use fixed offsets.
     TimeZones,
 }
 
-use Need::{Binary, CargoDeny, Go, Java, Node, Python, Root, Simulator, TimeZones, X86_64};
+use Need::{Binary, CargoDeny, Go, Java, Kerberos, Node, Python, Root, Simulator, TimeZones, X86_64};
 
 pub const STAGES: &[Stage] = &[
     Stage {
@@ -99,10 +100,10 @@ pub const STAGES: &[Stage] = &[
     },
     Stage {
         name: "features",
-        about: "the binary and the libraries without their default features",
+        about: "the binary and the libraries without their default features, and the client with Kerberos",
         phase: Phase::Computes,
-        needs: &[],
-        commands: &[FEATURES],
+        needs: &[Kerberos],
+        commands: &[FEATURES, "cargo check --package barnabas-client --features gssapi"],
     },
     Stage {
         name: "api",
@@ -271,6 +272,7 @@ impl Need {
             CargoDeny => install_cargo_deny(),
             Go => install::package("go", "golang-go"),
             Java => install::packages(&[("javac", "default-jdk-headless"), ("mvn", "maven")]),
+            Kerberos => install::kerberos_headers(),
             Node => install::packages(&[("node", "nodejs"), ("npm", "npm")]),
             Python => install_python(),
             TimeZones if Path::new("/usr/share/zoneinfo/UTC").exists() => Ok(()),

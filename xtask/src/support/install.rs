@@ -241,6 +241,11 @@ pub fn packages(pairs: &[(&str, &str)]) -> Result<()> {
     with_apt(&missing)
 }
 
+/// Installs what a build with the feature `gssapi` needs.
+pub fn kerberos_headers() -> Result<()> {
+    packages(&[("krb5-config", "libkrb5-dev"), ("clang", "clang")])
+}
+
 /// Installs Debian packages.
 pub fn with_apt(packages: &[&str]) -> Result<()> {
     let install = ["install", "-y", "-q", "--no-install-recommends"];

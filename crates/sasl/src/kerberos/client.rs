@@ -69,7 +69,7 @@ impl Initiator {
                 CtxFlags::GSS_C_MUTUAL_FLAG | CtxFlags::GSS_C_SEQUENCE_FLAG | CtxFlags::GSS_C_INTEG_FLAG;
             let mut context = ClientCtx::new(Some(credential?), target, flags, Some(GSS_MECH_KRB5));
             let token = context.step(None, None)?.map(|token| token.to_vec());
-            Ok(Initiating { context, first: token, has_chosen: false })
+            Ok(Initiating { context: Mutex::new(context), first: token, has_chosen: false })
         };
         let outcome = match self.uses_cache.then(|| first(self.of_cache())) {
             Some(outcome) if outcome.is_ok() || !self.uses_keytab => outcome,
@@ -102,7 +102,8 @@ impl Initiator {
 }
 
 pub(crate) struct Initiating {
-    context: ClientCtx,
+    /// The mutex makes the context `Sync`, as the client's futures must be.
+    context: Mutex<ClientCtx>,
     first: Option<Vec<u8>>,
     /// The client has chosen its security layer.
     has_chosen: bool,
@@ -116,15 +117,15 @@ impl Initiating {
         if self.first.is_some() || self.has_chosen {
             return Ok(self.first.take());
         }
-        if !self.context.is_complete() {
-            let token = self.context.step(Some(from_server), None).map_err(failed)?;
+        let context = self.context.get_mut().unwrap_or_else(PoisonError::into_inner);
+        if !context.is_complete() {
+            let token = context.step(Some(from_server), None).map_err(failed)?;
             return Ok(Some(token.map(|token| token.to_vec()).unwrap_or_default()));
         }
-        if !matches!(*self.context.unwrap(from_server).map_err(failed)?, [layers, _, _, _] if layers & 1 == 1)
-        {
+        if !matches!(*context.unwrap(from_server).map_err(failed)?, [layers, _, _, _] if layers & 1 == 1) {
             return Err(refuse("it demands a security layer"));
         }
         self.has_chosen = true;
-        Ok(Some(self.context.wrap(false, &NO_SECURITY_LAYER).map_err(failed)?.to_vec()))
+        Ok(Some(context.wrap(false, &NO_SECURITY_LAYER).map_err(failed)?.to_vec()))
     }
 }

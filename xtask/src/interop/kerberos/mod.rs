@@ -79,7 +79,7 @@ fn build() -> Result<PathBuf> {
     }
     // The ordinary binary formats the nodes.
     subject::build(Kind::Barnabas)?;
-    install::packages(&[("krb5-config", "libkrb5-dev"), ("clang", "clang")])?;
+    install::kerberos_headers()?;
     let options = ["--package", "barnabas", "--features", "gssapi", "--target-dir", "target/gssapi"];
     cargo(&[&["clippy"], &options[..], &["--", "-D", "warnings"]].concat())?;
     cargo(&[&["build"], &options[..]].concat())?;
