@@ -8,6 +8,7 @@ use platform::FileSystem;
 use platform::memory::MemoryFileSystem;
 use records::Batches;
 use storage::KEPT_DIRECTORY_PREFIX;
+use types::{Offset, TopicIdPartition};
 
 use crate::audit::segments;
 use crate::replica_changes::Truncated;
@@ -27,6 +28,10 @@ impl World {
                 continue;
             }
             let Some(log) = self.replica_log(machine, &id) else { continue };
+            // A follower resets its log to offset 0 if the leader's log start offset is inside the first batch.
+            if log.end_offset() == Offset::ZERO && self.has_leader_deleted(&id, removed.end) {
+                continue;
+            }
             // A copy lacks the offsets that its source has deleted before they were copied.
             let is_copy = self.mirror.as_ref().is_some_and(|observer| observer.is_copy(&id));
             let has_gaps = log.config().compact || self.model.may_have_gap.contains(&id) || is_copy;
@@ -37,6 +42,13 @@ impl World {
             self.model.violations.extend(found.err());
             self.coverage.count("transition", "truncated records kept");
         }
+    }
+
+    /// Whether the partition's leader has deleted all records below `end`.
+    fn has_leader_deleted(&self, id: &TopicIdPartition, end: i64) -> bool {
+        let leader = self.model.partitions.get(id).and_then(|partition| partition.leader);
+        let log = leader.and_then(|leader| self.replica_log(leader, id));
+        log.is_some_and(|log| log.start_offset().0 >= end)
     }
 }
 
