@@ -64,7 +64,8 @@ impl World {
     /// Whether a node still waits to register, as it does until the session of its former process has expired.
     pub fn has_starting_node(&self) -> bool {
         // A node that never starts must fail the run instead of prolonging it.
-        self.now < 60 * SECOND && self.machines[..self.model.nodes].iter().any(|machine| !machine.serves())
+        self.now < 60 * SECOND
+            && self.active_machines().into_iter().any(|machine| !self.machines[machine].serves())
     }
 
     /// Whether this node has used half of its time to get back in sync.
