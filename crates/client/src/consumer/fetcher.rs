@@ -329,6 +329,10 @@ impl Fetcher {
             let start = Instant::now();
             let outcome = cluster.ask_replica(id, roles, held, ask).await;
             let latency = start.elapsed();
+            if outcome.as_ref().is_ok_and(has_offset_out_of_range) {
+                let topics = fetch_offsets.keys().map(|partition| &*partition.topic).collect();
+                Box::pin(cluster.refresh_from_other(id, &topics)).await;
+            }
             let _ = sender.send(Reply::Fetched(Answer {
                 node: id,
                 interruptions,
@@ -461,9 +465,10 @@ impl Fetcher {
         if node.outdated.contains(&partition) {
             return None;
         }
+        let wanted = node.session.partitions.get(&partition).copied();
         // Metadata may come from a broker that lags, so only the answer to a fetch proves which topic exists.
         if matches!(code, ErrorCode::None | ErrorCode::OffsetOutOfRange)
-            && let Some(Wanted { topic_id, .. }) = node.session.partitions.get(&partition).copied()
+            && let Some(Wanted { topic_id, .. }) = wanted
         {
             if fetch_offset > 0 && self.is_recreated(&partition, topic_id) {
                 let divergence = Some(Divergence::Recreated);
@@ -482,6 +487,10 @@ impl Fetcher {
             if self.return_to_leader(&partition, id) && code == ErrorCode::OffsetOutOfRange {
                 return None;
             }
+            // A former leader lacks the records that its successor has written.
+            let is_from_former_leader = code == ErrorCode::OffsetOutOfRange
+                && wanted.is_some_and(|wanted| self.has_newer_leader(&partition, &wanted));
+            let code = if is_from_former_leader { ErrorCode::NotLeaderOrFollower } else { code };
             return Some(PartitionError { partition, fetch_offset, code, divergence: None });
         }
         self.clear_failure(&partition, fetch_offset, data.as_ref());
@@ -511,6 +520,11 @@ impl Fetcher {
         }
     }
 
+    fn has_newer_leader(&self, partition: &TopicPartition, wanted: &Wanted) -> bool {
+        let Some(topic) = self.cluster.last_known_topic(&partition.topic) else { return false };
+        topic.partition(partition.partition).is_some_and(|known| known.leader_epoch > wanted.leader_epoch)
+    }
+
     fn is_recreated(&self, partition: &TopicPartition, topic_id: Uuid) -> bool {
         self.topic_ids
             .get(partition)
@@ -530,6 +544,11 @@ impl Fetcher {
         }
         self.cluster.forget_leaders(&partition.topic);
     }
+}
+
+fn has_offset_out_of_range(response: &FetchResponse) -> bool {
+    let mut partitions = response.responses.iter().flat_map(|topic| &topic.partitions);
+    partitions.any(|data| data.error_code == ErrorCode::OffsetOutOfRange.code())
 }
 
 #[cfg(test)]

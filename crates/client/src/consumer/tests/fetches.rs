@@ -267,6 +267,34 @@ async fn a_new_leader_is_followed_whatever_its_epoch() {
     }
 }
 
+/// Node 1 is cut off from the cluster, so it still names itself as the leader, and its log ends at offset 0.
+#[tokio::test]
+async fn a_former_leader_does_not_reset_the_position() {
+    let [former, current] = TestBroker::pair();
+    former.state().refuses_fetches = Some(ErrorCode::OffsetOutOfRange);
+    current.state().second_leads = true;
+    current.state().leader_epoch = 1;
+    produce(&current, "a").await;
+    produce(&current, "b").await;
+    let mut consumer = assigned(former.cluster(), config(Assignor::Range));
+    consumer.seek(&partition(), 1);
+    assert_eq!(next_value(&mut consumer).await, "b");
+    assert_eq!(former.state().count(ApiKey::ListOffsets), 0);
+}
+
+#[tokio::test]
+async fn an_offset_is_out_of_range_if_no_other_broker_knows_a_newer_leader() {
+    for is_other_frozen in [false, true] {
+        let [leader, other] = TestBroker::pair();
+        leader.state().refuses_fetches = Some(ErrorCode::OffsetOutOfRange);
+        other.state().is_frozen = is_other_frozen;
+        let config = ConsumerConfig { offset_reset: OffsetReset::None, ..config(Assignor::Range) };
+        let mut consumer = assigned(leader.cluster(), config);
+        let error = timeout(TIMEOUT / 3, consumer.recv()).await.unwrap().unwrap_err();
+        assert_eq!(error.code(), Some(ErrorCode::OffsetOutOfRange), "{is_other_frozen}");
+    }
+}
+
 /// Without the epoch, the consumer could not notice that the next leader has a shorter log.
 #[tokio::test]
 async fn a_position_at_the_end_has_a_leader_epoch() {
