@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 
 use super::history::{Contents, Event, Name, Producers, read_events};
+use super::late_commits::LateCommits;
 use super::workload::{Client, MIXED_GROUP};
 
 /// How many violations of one kind are printed in full.
@@ -202,7 +203,7 @@ impl Checker {
 
     /// Checks that a group member never starts reading, or commits, at an offset lower than one that had already been
     /// committed when the member sent its request.
-    pub fn group(&mut self, group: &Client, end: &Client) -> Result<()> {
+    pub fn group(&mut self, group: &Client, end: &Client, late: &LateCommits) -> Result<()> {
         let mut events = self.events_of(group)?;
         if group.name == MIXED_GROUP {
             self.check_both_protocols(&events);
@@ -242,7 +243,7 @@ impl Checker {
             let mut commits = committed.remove(&partition).unwrap_or_default();
             commits.sort_unstable();
             claims.sort_unstable();
-            self.check_commits(&group.name, partition, &commits, &claims);
+            self.check_commits(&group.name, partition, &commits, &claims, late);
         }
         Ok(())
     }
@@ -264,11 +265,16 @@ impl Checker {
         partition: usize,
         commits: &[(i64, i64)],
         claims: &[(i64, i64, &str)],
+        late: &LateCommits,
     ) {
         let (mut commits, mut least) = (commits.iter().peekable(), -1);
         for (asked_ms, offset, what) in claims {
             while let Some((_, before)) = commits.next_if(|(ms, _)| ms < asked_ms) {
                 least = least.max(*before);
+            }
+            // The coordinator has lost nothing if its log shows that this offset was committed again.
+            if *what == "starts" && late.contains(group, partition, *offset) {
+                least = least.min(*offset);
             }
             if *offset < least {
                 let text = format!(

@@ -11,6 +11,7 @@ pub mod disk;
 mod faults;
 mod fencing;
 mod history;
+mod late_commits;
 mod moves;
 mod network;
 mod node;
@@ -34,6 +35,7 @@ use crate::support::subject;
 use checker::Checker;
 use cluster::{Cluster, now_ms};
 use faults::{FaultInjector, FaultPlan, Kind};
+use late_commits::LateCommits;
 use node::Shape;
 use workload::{Client, Programs, THROTTLED_WRITER, Workload};
 
@@ -310,10 +312,11 @@ fn check(workload: &Workload, last: &[Client], committed: &[Client], cluster: &C
     for reader in &workload.readers {
         checker.reader(reader)?;
     }
+    let late = LateCommits::read(cluster)?;
     for group in &workload.groups {
         let name = format!("{}-end", group.name);
         let end = committed.iter().find(|one| one.name == name).context("no such group")?;
-        checker.group(group, end)?;
+        checker.group(group, end, &late)?;
     }
     Ok(checker)
 }
