@@ -164,9 +164,10 @@ def member(bootstrap, group, topic, name, stopping):
         following = {}
         for message in consume(consumer):
             say("G", now(), name, message.partition(), message.offset())
-            following[message.partition()] = message.offset() + 1
+            following[message.partition()] = TopicPartition(topic, message.partition(), message.offset() + 1,
+                                                            leader_epoch=message.leader_epoch())
         if following:
-            commit(consumer, topic, name, following)
+            commit(consumer, name, following)
         flush()
     consumer.close()
 
@@ -180,10 +181,10 @@ def committed(consumer, partitions, name):
             say("M", now(), name, brief(raised))
 
 
-def commit(consumer, topic, name, following):
+def commit(consumer, name, following):
     asked = now()
     try:
-        answers = consumer.commit(offsets=[TopicPartition(topic, p, offset) for p, offset in following.items()], asynchronous=False)
+        answers = consumer.commit(offsets=list(following.values()), asynchronous=False)
     except KafkaException as raised:
         say("M", now(), name, brief(raised))
         return

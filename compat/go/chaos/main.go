@@ -162,10 +162,16 @@ func tell(r *kgo.Record) {
 	say("R\t%d\t%d\t%d\t%s\t%s", now(), r.Partition, r.Offset, parts[0], parts[1])
 }
 
-func tellErrors(fetches kgo.Fetches) {
+// tellErrors prints the reads that were refused. A reader with read_committed passes the offsets after its last records.
+func tellErrors(fetches kgo.Fetches, committedRead map[int32]int64) {
 	fetches.EachError(func(_ string, partition int32, err error) {
 		var lost *kgo.ErrDataLoss
-		if errors.Is(err, kerr.OffsetOutOfRange) || errors.As(err, &lost) {
+		isLost := errors.As(err, &lost)
+		// When franz-go skips aborted records, it advances its offset but not its epoch. It then reports them as lost.
+		if next, ok := committedRead[partition]; ok && isLost && lost.ResetTo >= next {
+			return
+		}
+		if isLost || errors.Is(err, kerr.OffsetOutOfRange) {
 			say("X\t%d\t%d\t%s", now(), partition, short(err))
 		}
 	})
@@ -199,13 +205,17 @@ func read(bootstrap []string, topic string, partitions int, isHistory bool, stop
 		ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 		fetches := client.PollRecords(ctx, pollMax)
 		cancel()
-		tellErrors(fetches)
 		fetches.EachRecord(func(r *kgo.Record) {
 			if !r.Attrs.IsControl() {
 				tell(r)
 			}
 			next[r.Partition] = r.Offset + 1
 		})
+		if isHistory {
+			tellErrors(fetches, next)
+		} else {
+			tellErrors(fetches, nil)
+		}
 		flush()
 		select {
 		case <-stop:
@@ -295,7 +305,7 @@ func member(bootstrap []string, group, topic, name string, stop <-chan struct{})
 		ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 		fetches := client.PollFetches(ctx)
 		cancel()
-		tellErrors(fetches)
+		tellErrors(fetches, nil)
 		next := map[int32]int64{}
 		fetches.EachRecord(func(r *kgo.Record) {
 			say("G\t%d\t%s\t%d\t%d", now(), name, r.Partition, r.Offset)

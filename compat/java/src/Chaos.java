@@ -283,7 +283,8 @@ final class Chaos {
         Map<TopicPartition, OffsetAndMetadata> next = new HashMap<>();
         for (ConsumerRecord<byte[], byte[]> record : records) {
             say("G", now(), name, record.partition(), record.offset());
-            next.put(new TopicPartition(record.topic(), record.partition()), new OffsetAndMetadata(record.offset() + 1));
+            // Without the epoch, the next owner could fetch from a former leader that is cut off, and reset its position.
+            next.put(new TopicPartition(record.topic(), record.partition()), new OffsetAndMetadata(record.offset() + 1, record.leaderEpoch(), ""));
         }
         long asked = now();
         consumer.commitSync(next);
