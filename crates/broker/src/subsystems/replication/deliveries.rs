@@ -92,7 +92,7 @@ impl Replication {
                 Err(AppendError::OutOfOrder { offset, end })
                     if ends_within_first_batch(partition, &bytes, log_start_offset) =>
                 {
-                    return self.reset_follower_log_to_batch(turn, logs, slot, offset, end);
+                    return self.reset_follower_log_to_batch(turn, logs, slot, offset..end, log_start_offset);
                 }
                 Err(error) => return self.on_append_refused(turn, &mut logs.open_logs(), slot, &error),
             }

@@ -2,6 +2,8 @@
 //! offset. However, DeleteRecords can leave the start offset in the middle of a batch. Logs store only whole batches,
 //! so the log then restarts at the beginning of that batch.
 
+use std::ops::Range;
+
 use actor::event::Level;
 use bytes::Bytes;
 use records::Batches;
@@ -13,13 +15,14 @@ use crate::partitions::{Partition, Slot};
 use crate::runtime::Turn;
 use crate::subsystems::logs::{LogDirectories, RecoveryOffsets};
 
-/// True if this log's end offset falls inside the first batch that the leader sent. Only applies to a log that is empty
-/// or has no records at or beyond the leader's log start offset.
+/// True if this log's end offset falls inside the first batch that the leader sent. Only applies to a log that has
+/// no local records, or none at or beyond the leader's log start offset.
 pub(crate) fn ends_within_first_batch(partition: &Partition, bytes: &Bytes, leader_start: Offset) -> bool {
     let log = &partition.log;
     let end = log.log_end_offset();
     let first = Batches::new(bytes).next().and_then(Result::ok);
-    (log.log_start_offset() == end || end <= leader_start)
+    // After a crash, a tiered log can have its start offset from before its last reset.
+    (log.local_start_offset() == end || end <= leader_start)
         && first.is_some_and(|batch| batch.base_offset() < end && batch.next_offset() > end)
 }
 
@@ -61,15 +64,17 @@ impl Replication {
 
     /// Handles a leader whose log starts in the middle of a batch, by resetting this log to the beginning of that
     /// batch. The fetched records cannot be appended yet, because the checkpointed recovery point has to be corrected
-    /// first. They are fetched again in the next round, from the leader's log start offset.
+    /// first. They are fetched again in the next round, from the leader's log start offset. `overlap` goes from the
+    /// beginning of the batch to the end of this log.
     pub(super) fn reset_follower_log_to_batch(
         &mut self,
         turn: &mut Turn,
         logs: &mut LogDirectories,
         slot: Slot,
-        base: Offset,
-        start: Offset,
+        overlap: Range<Offset>,
+        leader_start: Offset,
     ) {
+        let Range { start: base, end: start } = overlap;
         let Some(partition) = logs.partitions.at_mut(slot) else { return };
         let log = &partition.log.stored;
         let is_empty = log.start_offset() == log.end_offset();
@@ -81,6 +86,12 @@ impl Replication {
         // A crash around an earlier reset may have lost the producers too. A fetch from `base` is out of range, so the
         // leader sends them again, and both resets are repeated.
         let has_producers = partition.reset_to_leader_start.take() == Some(start) && is_empty;
+        // A new leader may have deleted less. Only a fetch below its start offset, or from offset 0, gets all producers.
+        if !has_producers && leader_start <= base {
+            let base = leader_start.plus(-1).max(Offset::ZERO);
+            let start = NewStart { base, fetch_from: Offset::ZERO, producers: ProducerState::default() };
+            return self.reset_log_to(turn, logs, slot, start, "before all records of the leader");
+        }
         let fetch_from = if has_producers { start } else { Offset::ZERO };
         let what = "the beginning of the batch with the leader's log start offset";
         self.reset_log_to(turn, logs, slot, NewStart { base, fetch_from, producers }, what);

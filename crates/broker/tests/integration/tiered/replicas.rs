@@ -111,6 +111,13 @@ fn a_replica_that_skips_uploaded_records_recognises_their_retries() {
 /// The follower resets its log to the leader's start offset 3, and then to 2, where the batch with that offset begins.
 /// `stale` is a checkpoint that it has not rewritten yet when it crashes.
 fn crash_after_reset(reset: &'static str, stale: Option<(&str, &str)>) {
+    // The leader that the follower then finds may have missed all or a part of the deletion.
+    for leader_start in [3, 2, 1, 0] {
+        crash_and_follow(reset, stale, leader_start);
+    }
+}
+
+fn crash_and_follow(reset: &'static str, stale: Option<(&str, &str)>, leader_start: i64) {
     let mut test = Tiered::new(&[1, 2], &[]);
     test.produce(1);
     test.stop_follower();
@@ -125,10 +132,23 @@ fn crash_after_reset(reset: &'static str, stale: Option<(&str, &str)>) {
     if let Some((path, text)) = stale {
         test.cluster.nodes[&2].files.write_atomically(path.as_ref(), text.as_bytes()).unwrap();
     }
+    if leader_start < 3 {
+        test.cluster.kill(1, false);
+        let path = "/data/log-start-offset-checkpoint";
+        let text = format!("0\n1\nt 0 {leader_start}\n");
+        test.cluster.nodes[&1].files.write_atomically(path.as_ref(), text.as_bytes()).unwrap();
+        test.cluster.start(1);
+        test.elect(1, &[1]);
+    }
 
     test.start_follower();
     test.elect(2, &[2]);
-    assert_eq!(test.send_batch(producer(5, 0, false), 0), (ErrorCode::None, 1), "a retry is recognized");
+    let retry = test.send_batch(producer(5, 0, false), 0);
+    assert_eq!(
+        retry,
+        (ErrorCode::None, 1),
+        "a retry is recognized, with a leader that starts at {leader_start}"
+    );
 }
 
 #[test]
