@@ -3,6 +3,7 @@
 #![deny(missing_debug_implementations)]
 
 mod cache;
+mod confirmation;
 mod failover;
 mod pool;
 mod rack;

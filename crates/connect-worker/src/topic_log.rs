@@ -241,9 +241,14 @@ async fn offsets_at(cluster: &Cluster, topic: &Arc<str>, time: i64) -> Result<Ve
     let attempt = || async {
         cluster.forget(topic);
         let partitions = 0..cluster.topic(topic).await?.partitions.len() as i32;
-        let wanted = partitions.map(|partition| (TopicPartition { topic: topic.clone(), partition }, time));
-        let listed =
-            list_offsets(cluster, IsolationLevel::ReadUncommitted, &wanted.collect::<Vec<_>>()).await;
+        let partitions: Vec<_> =
+            partitions.map(|partition| TopicPartition { topic: topic.clone(), partition }).collect();
+        if time == LATEST {
+            // With the end offset of a former leader, the worker would use old offsets and configs.
+            cluster.confirm_leaders(&partitions).await;
+        }
+        let wanted: Vec<_> = partitions.into_iter().map(|partition| (partition, time)).collect();
+        let listed = list_offsets(cluster, IsolationLevel::ReadUncommitted, &wanted).await;
         listed.into_values().map(|found| found.map(|found| found.offset)).collect()
     };
     let found = with_retries(cluster, &format!("find the end of {topic}"), attempt).await;

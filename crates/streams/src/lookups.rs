@@ -147,7 +147,12 @@ pub async fn offsets<'a>(
     partitions: impl IntoIterator<Item = &'a TopicPartition>,
     time: i64,
 ) -> Result<BTreeMap<TopicPartition, i64>, Error> {
-    let wanted: Vec<(TopicPartition, i64)> = partitions.into_iter().map(|one| (one.clone(), time)).collect();
+    let partitions: Vec<TopicPartition> = partitions.into_iter().cloned().collect();
+    if time == LATEST {
+        // A restore that ends at the end offset of a former leader leaves a store with old values.
+        cluster.confirm_leaders(&partitions).await;
+    }
+    let wanted: Vec<(TopicPartition, i64)> = partitions.into_iter().map(|one| (one, time)).collect();
     offsets_at(cluster, IsolationLevel::ReadUncommitted, &wanted).await
 }
 

@@ -1,15 +1,11 @@
 //! What the client does about a broker that does not answer, such as a frozen host, whose connections stay open. When a
 //! response is a second late, it asks other brokers, and gives the request up if the leader or the coordinator has moved.
-//! It also asks another broker before it believes a leader that may be cut off from the cluster.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
 use std::time::Duration;
 
-use protocol::Str;
-use protocol::messages::MetadataRequest;
-use protocol::messages::metadata_request::MetadataRequestTopic;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{sleep, timeout};
 use types::{NodeId, TopicPartition};
 
 use super::pool::Purpose;
@@ -24,8 +20,6 @@ const OTHER_BROKERS_MAX: usize = 2;
 /// The delays between two lookups of a late broker's role.
 const LOOKUP_BACKOFF: Duration = Duration::from_millis(250);
 const LOOKUP_BACKOFF_MAX: Duration = Duration::from_secs(4);
-/// How long the client waits for another broker to name a newer leader.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Why a broker gets the requests about a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,27 +79,11 @@ impl Cluster {
         }
         tokio::select! {
             outcome = first => outcome,
-            Some(response) = Box::pin(self.ask_others(&ask, None)) => Ok(response),
+            Some(response) = Box::pin(self.ask_others(&ask)) => Ok(response),
         }
     }
 
-    /// Updates the metadata of these topics from a broker other than `node`, if one answers. A leader that is cut off
-    /// from the controller does not know that it was replaced, and still names itself.
-    pub(crate) async fn refresh_from_other(&self, node: NodeId, topics: &BTreeSet<&str>) {
-        let topic = |name: &&str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
-        let topics = Some(topics.iter().map(topic).collect());
-        let request = &MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
-        let ask = |connection: Connection| async move {
-            let response = connection.call(request).await?;
-            Error::check(response.error_code, None).map(|()| response)
-        };
-        let address = self.state().metadata.brokers.get(&node).map(|broker| broker.address());
-        if let Ok(Some(response)) = timeout(CONFIRMATION_TIMEOUT, self.ask_others(&ask, address)).await {
-            self.state().merge(&response, Instant::now());
-        }
-    }
-
-    async fn ask_others<T, F>(&self, ask: &impl Fn(Connection) -> F, except: Option<String>) -> Option<T>
+    async fn ask_others<T, F>(&self, ask: &impl Fn(Connection) -> F) -> Option<T>
     where
         F: Future<Output = Result<T, Error>>,
     {
@@ -116,7 +94,7 @@ impl Cluster {
         let start = SHARED.below(addresses.len());
         addresses.rotate_left(start);
         // The first request has blocked its own broker by now, unless it went behind a late one.
-        addresses.retain(|address| !self.pool.is_blocked(address) && Some(address) != except.as_ref());
+        addresses.retain(|address| !self.pool.is_blocked(address));
         addresses.sort_by_key(|address| self.pool.get(address, Purpose::General).is_none());
         addresses.truncate(OTHER_BROKERS_MAX);
         while !addresses.is_empty() {

@@ -22,12 +22,14 @@ pub enum Purpose {
     General,
     Coordinator,
     BesideJoin,
+    /// For `Cluster::confirm_leaders`.
+    Confirmation,
 }
 
 #[derive(Debug, Default)]
 pub struct Pool {
     /// For each purpose, the slots by address.
-    slots: Mutex<[BTreeMap<String, Slot>; 3]>,
+    slots: Mutex<[BTreeMap<String, Slot>; 4]>,
 }
 
 #[derive(Debug, Default)]
@@ -47,7 +49,7 @@ struct Failure {
 }
 
 impl Pool {
-    fn slots(&self) -> MutexGuard<'_, [BTreeMap<String, Slot>; 3]> {
+    fn slots(&self) -> MutexGuard<'_, [BTreeMap<String, Slot>; 4]> {
         self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -58,6 +58,8 @@ struct Answer {
     interruptions: u64,
     fetch_offsets: BTreeMap<TopicPartition, i64>,
     outcome: Result<FetchResponse, Error>,
+    /// If the response has OFFSET_OUT_OF_RANGE, the leader epochs that other brokers have confirmed since.
+    confirmed_epochs: BTreeMap<TopicPartition, i32>,
     latency: Duration,
 }
 
@@ -329,15 +331,17 @@ impl Fetcher {
             let start = Instant::now();
             let outcome = cluster.ask_replica(id, roles, held, ask).await;
             let latency = start.elapsed();
+            let mut confirmed_epochs = BTreeMap::new();
             if outcome.as_ref().is_ok_and(has_offset_out_of_range) {
-                let topics = fetch_offsets.keys().map(|partition| &*partition.topic).collect();
-                Box::pin(cluster.refresh_from_other(id, &topics)).await;
+                let partitions: Vec<_> = fetch_offsets.keys().cloned().collect();
+                confirmed_epochs = Box::pin(cluster.confirm_leaders(&partitions)).await;
             }
             let _ = sender.send(Reply::Fetched(Answer {
                 node: id,
                 interruptions,
                 fetch_offsets,
                 outcome,
+                confirmed_epochs,
                 latency,
             }));
         }));
@@ -400,6 +404,15 @@ impl Fetcher {
                     TopicPartition { topic: Arc::clone(&name), partition: data.partition_index },
                     data,
                 );
+            }
+        }
+        // A former leader lacks the records that its successor has written.
+        for (partition, epoch) in &answer.confirmed_epochs {
+            if let Some(data) = answered.get_mut(partition)
+                && data.error_code == ErrorCode::OffsetOutOfRange.code()
+                && node.session.partitions.get(partition).is_some_and(|wanted| wanted.leader_epoch < *epoch)
+            {
+                data.error_code = ErrorCode::NotLeaderOrFollower.code();
             }
         }
         if answered.values().any(|data| data.error_code != 0) {
@@ -465,10 +478,9 @@ impl Fetcher {
         if node.outdated.contains(&partition) {
             return None;
         }
-        let wanted = node.session.partitions.get(&partition).copied();
         // Metadata may come from a broker that lags, so only the answer to a fetch proves which topic exists.
         if matches!(code, ErrorCode::None | ErrorCode::OffsetOutOfRange)
-            && let Some(Wanted { topic_id, .. }) = wanted
+            && let Some(Wanted { topic_id, .. }) = node.session.partitions.get(&partition).copied()
         {
             if fetch_offset > 0 && self.is_recreated(&partition, topic_id) {
                 let divergence = Some(Divergence::Recreated);
@@ -487,10 +499,6 @@ impl Fetcher {
             if self.return_to_leader(&partition, id) && code == ErrorCode::OffsetOutOfRange {
                 return None;
             }
-            // A former leader lacks the records that its successor has written.
-            let is_from_former_leader = code == ErrorCode::OffsetOutOfRange
-                && wanted.is_some_and(|wanted| self.has_newer_leader(&partition, &wanted));
-            let code = if is_from_former_leader { ErrorCode::NotLeaderOrFollower } else { code };
             return Some(PartitionError { partition, fetch_offset, code, divergence: None });
         }
         self.clear_failure(&partition, fetch_offset, data.as_ref());
@@ -518,11 +526,6 @@ impl Fetcher {
         {
             self.failures.remove(partition);
         }
-    }
-
-    fn has_newer_leader(&self, partition: &TopicPartition, wanted: &Wanted) -> bool {
-        let Some(topic) = self.cluster.last_known_topic(&partition.topic) else { return false };
-        topic.partition(partition.partition).is_some_and(|known| known.leader_epoch > wanted.leader_epoch)
     }
 
     fn is_recreated(&self, partition: &TopicPartition, topic_id: Uuid) -> bool {
@@ -572,6 +575,7 @@ mod tests {
             interruptions: 0,
             fetch_offsets: BTreeMap::from([(partition(), 7)]),
             outcome: Ok(response),
+            confirmed_epochs: BTreeMap::new(),
             latency: Duration::ZERO,
         }
     }

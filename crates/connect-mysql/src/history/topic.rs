@@ -102,6 +102,8 @@ impl HistoryTopic {
     pub async fn read(&self, take: &mut dyn FnMut(i64, &[u8]) -> Result<()>) -> Result<()> {
         let cluster = cluster(&self.consumer_properties)?;
         let partition = TopicPartition { topic: self.name.clone(), partition: 0 };
+        // A former leader lacks the last changes of the schema.
+        cluster.confirm_leaders(std::slice::from_ref(&partition)).await;
         let ends =
             list_offsets(&cluster, IsolationLevel::ReadUncommitted, &[(partition.clone(), LATEST)]).await;
         let end = ends

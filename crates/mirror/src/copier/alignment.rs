@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use client::TopicPartition;
+use client::{ErrorCode, TopicPartition};
 use mirror_rules::command::{Command, Written};
 use mirror_rules::copying::Cursor;
 use mirror_rules::{Alignment, SourceLog, align};
@@ -57,9 +57,16 @@ impl Fetcher {
             contents::digests(&source, &lasts),
             contents::digests(&own, &lasts)
         );
+        // A copy can have a newer epoch than the leader if the source was restored, or if that leader was replaced.
+        let ahead = epochs.iter().filter(|(_, (leader_epoch, copy_epoch))| leader_epoch < copy_epoch);
+        let ahead: Vec<_> = ahead.map(|(name, _)| name.clone()).collect();
+        let confirmed = self.source.confirm_leaders(&ahead).await;
         let mut found = BTreeMap::new();
         for (name, copy) in copies {
             let mut source_log = |digest| -> std::result::Result<SourceLog, client::Error> {
+                if confirmed.get(&name).is_some_and(|epoch| *epoch > asked[&name].0) {
+                    return Err(client::Error::Broker(ErrorCode::NotLeaderOrFollower, None));
+                }
                 let offsets = starts[&name].clone()?..ends[&name].clone()?;
                 let epoch_end = epoch_ends.remove(&name).transpose()?;
                 let original = originals.remove(&name).transpose()?.flatten();

@@ -32,7 +32,7 @@ pub struct Fetcher {
     pub(super) copier: Rc<Copier>,
     id: FetcherId,
     /// Both with connections of their own, on which no other request waits behind a fetch or an append.
-    source: Cluster,
+    pub(super) source: Cluster,
     own: Cluster,
 }
 

@@ -283,6 +283,35 @@ async fn a_former_leader_does_not_reset_the_position() {
 }
 
 #[tokio::test]
+async fn a_leader_is_confirmed_while_a_request_waits_at_the_other_broker() {
+    let [former, current] = TestBroker::pair();
+    current.state().second_leads = true;
+    current.state().leader_epoch = 1;
+    current.state().holds = Some(ApiKey::Fetch);
+    let cluster = former.cluster();
+    cluster.topic("t").await.unwrap();
+    let connection = cluster.node(crate::NodeId(2)).await.unwrap();
+    tokio::spawn(async move { connection.call(&protocol::messages::FetchRequest::default()).await });
+    current.until(|state| state.count(ApiKey::Fetch) > 0).await;
+    assert_eq!(cluster.confirm_leaders(&[partition()]).await[&partition()], 1);
+    current.state().holds = None;
+    let ends = list_offsets(&cluster, IsolationLevel::ReadUncommitted, &[(partition(), LATEST)]).await;
+    assert!(ends[&partition()].is_ok());
+    assert_eq!(former.state().count(ApiKey::ListOffsets), 0);
+}
+
+#[tokio::test]
+async fn a_confirmation_ignores_a_broker_that_knows_only_a_deleted_topic() {
+    let [leader, cut_off] = TestBroker::pair();
+    leader.state().topic_id = Uuid([2; 16]);
+    cut_off.state().topic_id = Uuid([1; 16]);
+    cut_off.state().leader_epoch = 7;
+    let cluster = leader.cluster();
+    cluster.topic("t").await.unwrap();
+    assert_eq!(cluster.confirm_leaders(&[partition()]).await[&partition()], 0);
+}
+
+#[tokio::test]
 async fn an_offset_is_out_of_range_if_no_other_broker_knows_a_newer_leader() {
     for is_other_frozen in [false, true] {
         let [leader, other] = TestBroker::pair();
