@@ -57,7 +57,7 @@ pub struct State {
     /// The port that this node has in the metadata.
     pub port: i32,
     /// The port of the other node of a `pair`.
-    other_port: Option<i32>,
+    pub other_port: Option<i32>,
     /// Whether this is node 2. Node 1 names it as the replica for consumers that have a rack.
     is_second: bool,
     pub second_leads: bool,

@@ -245,7 +245,7 @@ async fn offsets_at(cluster: &Cluster, topic: &Arc<str>, time: i64) -> Result<Ve
             partitions.map(|partition| TopicPartition { topic: topic.clone(), partition }).collect();
         if time == LATEST {
             // With the end offset of a former leader, the worker would use old offsets and configs.
-            cluster.confirm_leaders(&partitions).await;
+            cluster.confirm_leaders_or_warn(&partitions).await;
         }
         let wanted: Vec<_> = partitions.into_iter().map(|partition| (partition, time)).collect();
         let listed = list_offsets(cluster, IsolationLevel::ReadUncommitted, &wanted).await;

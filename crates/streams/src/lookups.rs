@@ -150,7 +150,7 @@ pub async fn offsets<'a>(
     let partitions: Vec<TopicPartition> = partitions.into_iter().cloned().collect();
     if time == LATEST {
         // A restore that ends at the end offset of a former leader leaves a store with old values.
-        cluster.confirm_leaders(&partitions).await;
+        cluster.confirm_leaders_or_warn(&partitions).await;
     }
     let wanted: Vec<(TopicPartition, i64)> = partitions.into_iter().map(|one| (one, time)).collect();
     offsets_at(cluster, IsolationLevel::ReadUncommitted, &wanted).await

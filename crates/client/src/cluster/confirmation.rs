@@ -1,5 +1,6 @@
 //! Finds out whether a leader was replaced. A leader that is cut off from the controller does not know that, and still
-//! names itself. It lacks the records of its successor, so its end offset is too low.
+//! names itself. It lacks the records of its successor, so its end offset is too low. The successor is another replica,
+//! so all replicas are asked.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -9,72 +10,103 @@ use protocol::messages::metadata_response::MetadataResponseTopic;
 use protocol::messages::{MetadataRequest, MetadataResponse};
 use protocol::{ErrorCode, Str};
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
-use types::TopicPartition;
+use tokio::time::{Instant, timeout_at};
+use types::{NodeId, TopicPartition};
 
 use super::Cluster;
 use super::pool::Purpose;
 use crate::Error;
 use crate::boxed::boxed;
-use crate::random::SHARED;
 
-/// One of two brokers is not the former leader.
-const RESPONSES_NEEDED: usize = 2;
-/// With one more request, a broker that is down or frozen causes no delay.
-const BROKERS_ASKED: usize = RESPONSES_NEEDED + 1;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Cluster {
-    /// Asks two brokers who leads these partitions, and keeps the newest metadata. Returns the leader epoch of each
-    /// partition that is known. Call it before you rely on an end offset. It waits for at most 5 s. A cluster with
-    /// one broker is not asked.
-    pub async fn confirm_leaders(&self, partitions: &[TopicPartition]) -> BTreeMap<TopicPartition, i32> {
+    /// Asks the replicas of these partitions who leads them, and keeps the newest metadata. Call it before you rely on
+    /// an end offset. A partition with one replica needs no request.
+    ///
+    /// Fails if a replica does not respond within 5 s, unless another one reports that it has left the cluster.
+    pub async fn confirm_leaders(&self, partitions: &[TopicPartition]) -> Result<(), Error> {
+        let deadline = Instant::now() + TIMEOUT;
         let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
-        let _ = timeout(TIMEOUT, self.ask_several_brokers(&topics)).await;
-        let epoch = |partition: &TopicPartition| {
-            let topic = self.last_known_topic(&partition.topic)?;
-            Some((partition.clone(), topic.partition(partition.partition)?.leader_epoch))
-        };
-        partitions.iter().filter_map(epoch).collect()
+        for topic in topics.iter().filter(|topic| self.last_known_topic(topic).is_none()) {
+            let loaded = timeout_at(deadline, self.topic(topic)).await.unwrap_or_else(|_| Err(timed_out()));
+            // The caller's next request reports a topic that is missing or forbidden.
+            if let Err(error) = loaded
+                && error.code().is_none()
+            {
+                return Err(unconfirmed(&format!("The metadata of {topic} is not available"), error));
+            }
+        }
+        let mut pending = self.replicas_to_ask(partitions);
+        let mut requests = self.request_metadata(&pending, &topics);
+        let mut errors = BTreeMap::new();
+        while let Some(&first) = pending.keys().next() {
+            let Ok(Some(Ok((id, outcome)))) = timeout_at(deadline, requests.join_next()).await else {
+                let cause = errors.remove(&first).unwrap_or_else(timed_out);
+                return Err(unconfirmed(&format!("Broker {first} has a replica and did not respond"), cause));
+            };
+            match outcome {
+                Ok(response) => {
+                    // A broker that the controller has fenced is not listed, and leads nothing.
+                    let listed: BTreeSet<_> = response.brokers.iter().map(|it| NodeId(it.node_id)).collect();
+                    pending.retain(|other, _| *other != id && listed.contains(other));
+                    self.merge_newer(response);
+                }
+                Err(error) => drop(errors.insert(id, error)),
+            }
+        }
+        Ok(())
     }
 
-    async fn ask_several_brokers(&self, topics: &BTreeSet<&str>) {
-        if topics.is_empty() {
-            return;
+    /// Like `confirm_leaders`, for work that must go on although a replica cannot be reached. A failure is passed to
+    /// `ClientConfig::warn`.
+    pub async fn confirm_leaders_or_warn(&self, partitions: &[TopicPartition]) {
+        if let Err(error) = self.confirm_leaders(partitions).await {
+            (self.config().warn)(&error.to_string());
         }
-        if self.state().metadata.brokers.is_empty() {
-            let _ = self.refresh(Some(&[])).await;
-        }
-        let mut addresses: Vec<_> = self.state().metadata.brokers.values().map(|it| it.address()).collect();
-        if addresses.len() < RESPONSES_NEEDED {
-            return;
-        }
-        let start = SHARED.below(addresses.len());
-        addresses.rotate_left(start);
-        addresses.sort_by_key(|address| self.pool.get(address, Purpose::Confirmation).is_none());
+    }
+
+    /// The leader epoch of a partition in this client's metadata.
+    pub fn known_leader_epoch(&self, partition: &TopicPartition) -> Option<i32> {
+        Some(self.last_known_topic(&partition.topic)?.partition(partition.partition)?.leader_epoch)
+    }
+
+    /// Returns the address of each broker. Those that are fenced have none.
+    fn replicas_to_ask(&self, partitions: &[TopicPartition]) -> BTreeMap<NodeId, String> {
+        let replicas = |partition: &TopicPartition| {
+            Some(self.last_known_topic(&partition.topic)?.partition(partition.partition)?.replicas.clone())
+        };
+        let ids: BTreeSet<_> =
+            partitions.iter().filter_map(replicas).filter(|ids| ids.len() > 1).flatten().collect();
+        let state = self.state();
+        ids.into_iter().filter_map(|id| Some((id, state.metadata.brokers.get(&id)?.address()))).collect()
+    }
+
+    fn request_metadata(
+        &self,
+        brokers: &BTreeMap<NodeId, String>,
+        topics: &BTreeSet<&str>,
+    ) -> JoinSet<(NodeId, Result<MetadataResponse, Error>)> {
         let topic = |name: &&str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
         let topics = Some(topics.iter().map(topic).collect());
         let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
         let mut requests = JoinSet::new();
-        for address in addresses.into_iter().take(BROKERS_ASKED) {
+        for (id, address) in brokers.clone() {
             let cluster = self.clone();
             let request = request.clone();
-            requests.spawn(boxed(async move {
-                let connection =
-                    cluster.pool.connect(&address, Purpose::Confirmation, cluster.options()).await?;
-                let response = connection.call(&request).await?;
-                Error::check(response.error_code, None).map(|()| response)
-            }));
+            requests.spawn(boxed(async move { (id, cluster.ask_for_metadata(&address, &request).await) }));
         }
-        let mut responses = 0;
-        while responses < RESPONSES_NEEDED
-            && let Some(outcome) = requests.join_next().await
-        {
-            if let Ok(Ok(response)) = outcome {
-                self.merge_newer(response);
-                responses += 1;
-            }
-        }
+        requests
+    }
+
+    async fn ask_for_metadata(
+        &self,
+        address: &str,
+        request: &MetadataRequest,
+    ) -> Result<MetadataResponse, Error> {
+        let connection = self.pool.connect(address, Purpose::Confirmation, self.options()).await?;
+        let response = connection.call(request).await?;
+        Error::check(response.error_code, None).map(|()| response)
     }
 
     /// The broker that has responded may be the one that is cut off, so only news is kept.
@@ -98,5 +130,21 @@ impl Cluster {
                     .partition(partition.partition_index)
                     .is_some_and(|it| it.leader_epoch < partition.leader_epoch)
             })
+    }
+}
+
+fn timed_out() -> Error {
+    Error::TimedOut(format!("no response within {} s", TIMEOUT.as_secs()))
+}
+
+/// The result is retriable only if `cause` is, so that nobody repeats a failed authentication.
+fn unconfirmed(reason: &str, cause: Error) -> Error {
+    let text = format!(
+        "Could not confirm a partition's leader, so its end offset may be too low. {reason}: {cause}"
+    );
+    match cause.code() {
+        Some(code) => Error::Broker(code, Some(text)),
+        None if cause.is_retriable() => Error::TimedOut(text),
+        None => Error::Config(text),
     }
 }

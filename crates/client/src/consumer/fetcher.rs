@@ -58,7 +58,7 @@ struct Answer {
     interruptions: u64,
     fetch_offsets: BTreeMap<TopicPartition, i64>,
     outcome: Result<FetchResponse, Error>,
-    /// If the response has OFFSET_OUT_OF_RANGE, the leader epochs that other brokers have confirmed since.
+    /// If the response has OFFSET_OUT_OF_RANGE, the newest leader epochs that are known since.
     confirmed_epochs: BTreeMap<TopicPartition, i32>,
     latency: Duration,
 }
@@ -214,7 +214,8 @@ impl Fetcher {
             }
             let node = self.preferred_replica(&partition, now).unwrap_or(leader);
             let bytes_max = config.max_partition_fetch_bytes;
-            let wanted = Wanted { topic_id, offset, leader_epoch, bytes_max };
+            let later_epoch = last_epoch.filter(|last| (0..*last).contains(&leader_epoch));
+            let wanted = Wanted { topic_id, offset, leader_epoch, later_epoch, bytes_max };
             by_node.entry(node).or_default().insert(partition, wanted);
         }
         // A validation takes the place of the next fetch, because it would wait behind that.
@@ -302,6 +303,10 @@ impl Fetcher {
             false => (partition.clone(), Role::Leader),
         };
         let roles = wanted.keys().map(role).collect();
+        let later = |(partition, wanted): (&TopicPartition, &Wanted)| {
+            wanted.later_epoch.map(|epoch| (partition.clone(), epoch))
+        };
+        let later_epochs = wanted.iter().filter_map(later).collect();
         self.meter.counts().fetch_total += 1;
         let by_name = wanted.values().any(|wanted| wanted.topic_id.is_zero());
         let mut request = FetchRequest {
@@ -333,8 +338,8 @@ impl Fetcher {
             let latency = start.elapsed();
             let mut confirmed_epochs = BTreeMap::new();
             if outcome.as_ref().is_ok_and(has_offset_out_of_range) {
-                let partitions: Vec<_> = fetch_offsets.keys().cloned().collect();
-                confirmed_epochs = Box::pin(cluster.confirm_leaders(&partitions)).await;
+                let partitions = fetch_offsets.keys().cloned().collect();
+                confirmed_epochs = Box::pin(newest_epochs(&cluster, partitions, later_epochs)).await;
             }
             let _ = sender.send(Reply::Fetched(Answer {
                 node: id,
@@ -547,6 +552,23 @@ impl Fetcher {
         }
         self.cluster.forget_leaders(&partition.topic);
     }
+}
+
+/// The newest known leader epoch of each partition. The epochs of the positions count only if a replica does not respond,
+/// because a cluster that was restored from a backup has lower ones for good.
+async fn newest_epochs(
+    cluster: &Cluster,
+    partitions: Vec<TopicPartition>,
+    of_positions: BTreeMap<TopicPartition, i32>,
+) -> BTreeMap<TopicPartition, i32> {
+    let confirmation = cluster.confirm_leaders(&partitions).await;
+    let known = |partition| cluster.known_leader_epoch(&partition).map(|epoch| (partition, epoch));
+    let mut epochs: BTreeMap<_, _> = partitions.into_iter().filter_map(known).collect();
+    if let Err(error) = confirmation {
+        (cluster.config().warn)(&error.to_string());
+        epochs.extend(of_positions);
+    }
+    epochs
 }
 
 fn has_offset_out_of_range(response: &FetchResponse) -> bool {

@@ -74,10 +74,11 @@ impl std::fmt::Debug for PartitionReader {
 }
 
 impl PartitionReader {
-    /// The reader opens connections of its own, because a fetch holds up the requests behind it. Of `config` it uses
-    /// the isolation level, `max_poll_records` and the settings of fetches.
+    /// The reader opens connections of its own, because a fetch holds up the requests behind it. It shares the metadata
+    /// of `cluster`, so it follows the leaders that `Cluster::confirm_leaders` finds. Of `config` it uses the isolation
+    /// level, `max_poll_records` and the settings of fetches.
     pub fn new(cluster: &Cluster, config: ConsumerConfig) -> PartitionReader {
-        let cluster = cluster.with_own_connections();
+        let cluster = cluster.with_own_pool();
         let fetcher = Fetcher::new(cluster.clone());
         PartitionReader {
             cluster,

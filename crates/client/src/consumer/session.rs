@@ -15,6 +15,8 @@ pub struct Wanted {
     pub offset: i64,
     /// The leader epoch of the partition, from the metadata; -1 if it is unknown.
     pub leader_epoch: i32,
+    /// The epoch of the position, if it is higher than `leader_epoch`. It is not sent.
+    pub later_epoch: Option<i32>,
     pub bytes_max: i32,
 }
 
@@ -121,7 +123,13 @@ mod tests {
 
     fn wanted(rows: &[(i32, i64)]) -> BTreeMap<TopicPartition, Wanted> {
         let row = |(partition, offset): &(i32, i64)| {
-            let wanted = Wanted { topic_id: Uuid::ZERO, offset: *offset, leader_epoch: 0, bytes_max: 9 };
+            let wanted = Wanted {
+                topic_id: Uuid::ZERO,
+                offset: *offset,
+                leader_epoch: 0,
+                later_epoch: None,
+                bytes_max: 9,
+            };
             (TopicPartition { topic: "t".into(), partition: *partition }, wanted)
         };
         rows.iter().map(row).collect()

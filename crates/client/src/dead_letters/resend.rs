@@ -16,7 +16,7 @@ use crate::boxed::BoxFuture;
 use crate::random::SHARED;
 use crate::{
     Admin, DELIVER_AFTER, DELIVER_AT, Error, Header, IsolationLevel, ProducerRecord, TransactionError,
-    TransactionalConfig, TransactionalProducer,
+    TransactionalConfig, TransactionalProducer, retry,
 };
 
 /// The header of a resent record that names its letter, as `TOPIC:PARTITION:OFFSET`.
@@ -130,6 +130,10 @@ impl DeadLetters {
             config.producer.max_request_bytes = config.producer.buffer_bytes_max;
             let init = TransactionalProducer::init(self.cluster.options().clone(), config);
             let mut producer = init.await.map_err(|error| error.0)?;
+            // A former leader lacks the last marks, so their letters would be resent twice.
+            let config = self.cluster.config();
+            retry::within(config, config.request_timeout, || self.cluster.confirm_leaders(&partitions))
+                .await?;
             let mut scanner = Scanner::new(&self.cluster);
             for partition in partitions {
                 let offsets = Vec::from_iter(

@@ -30,6 +30,7 @@ impl State {
                 None => leader_id,
             },
             leader_epoch: self.leader_epoch,
+            replica_nodes: vec![1, 2],
             isr_nodes: if self.follower_lags { vec![leader_id] } else { vec![1, 2] },
             ..Default::default()
         };

@@ -21,7 +21,7 @@ impl Tail {
         // The user's settings are meant for the copied topics. An aborted checkpoint must be written again.
         options.config.offset_reset = OffsetReset::Earliest;
         options.config.isolation_level = IsolationLevel::ReadCommitted;
-        let mut consumer = Consumer::with_options(cluster.with_own_connections(), options);
+        let mut consumer = Consumer::with_options(cluster.clone(), options);
         let partition = TopicPartition { topic: topic.into(), partition: 0 };
         consumer.assign([partition.clone()]);
         Ok(Tail { cluster, consumer, partition })
@@ -29,6 +29,8 @@ impl Tail {
 
     /// No record is lost if the future is dropped.
     pub async fn read(&mut self, mut take: impl FnMut(ConsumerRecord)) -> Result<(), client::Error> {
+        // With the end offset of a former leader, the task would translate offsets with old records.
+        self.cluster.confirm_leaders_or_warn(std::slice::from_ref(&self.partition)).await;
         let wanted = [(self.partition.clone(), LATEST)];
         let listed =
             list_offsets(&self.cluster, IsolationLevel::ReadCommitted, &wanted).await.into_values().next();

@@ -103,7 +103,9 @@ impl HistoryTopic {
         let cluster = cluster(&self.consumer_properties)?;
         let partition = TopicPartition { topic: self.name.clone(), partition: 0 };
         // A former leader lacks the last changes of the schema.
-        cluster.confirm_leaders(std::slice::from_ref(&partition)).await;
+        if let Err(error) = cluster.confirm_leaders(std::slice::from_ref(&partition)).await {
+            tracing::warn!("The schema history may lack its last changes. {error}");
+        }
         let ends =
             list_offsets(&cluster, IsolationLevel::ReadUncommitted, &[(partition.clone(), LATEST)]).await;
         let end = ends

@@ -60,12 +60,15 @@ impl Fetcher {
         // A copy can have a newer epoch than the leader if the source was restored, or if that leader was replaced.
         let ahead = epochs.iter().filter(|(_, (leader_epoch, copy_epoch))| leader_epoch < copy_epoch);
         let ahead: Vec<_> = ahead.map(|(name, _)| name.clone()).collect();
-        let confirmed = self.source.confirm_leaders(&ahead).await;
+        let confirmation = self.source.confirm_leaders(&ahead).await;
         let mut found = BTreeMap::new();
         for (name, copy) in copies {
             let mut source_log = |digest| -> std::result::Result<SourceLog, client::Error> {
-                if confirmed.get(&name).is_some_and(|epoch| *epoch > asked[&name].0) {
-                    return Err(client::Error::Broker(ErrorCode::NotLeaderOrFollower, None));
+                if ahead.binary_search(&name).is_ok() {
+                    confirmation.clone()?;
+                    if self.source.known_leader_epoch(&name).is_some_and(|epoch| epoch > asked[&name].0) {
+                        return Err(client::Error::Broker(ErrorCode::NotLeaderOrFollower, None));
+                    }
                 }
                 let offsets = starts[&name].clone()?..ends[&name].clone()?;
                 let epoch_end = epoch_ends.remove(&name).transpose()?;

@@ -69,6 +69,8 @@ struct Thread {
     link: Arc<Link>,
     /// For lookups, which must not wait behind fetches.
     cluster: Cluster,
+    /// For the offsets of changelogs. Their reader shares its metadata, and so reads from the leader that gave the end.
+    of_restore: Cluster,
     offsets: Arc<GroupOffsets>,
     inputs: PartitionReader,
     changelogs: PartitionReader,
@@ -136,6 +138,7 @@ impl Thread {
             inputs: PartitionReader::new(&cluster, settings.main.config.clone()),
             changelogs: PartitionReader::new(&of_restore, settings.restore.config.clone()),
             cluster,
+            of_restore,
             writer: None,
             has_assignment: false,
             slots: BTreeMap::new(),

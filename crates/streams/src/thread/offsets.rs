@@ -17,6 +17,7 @@ use crate::signal::{duration, lock, wall_ms};
 pub struct Question {
     pub shared: Arc<Shared>,
     pub cluster: Cluster,
+    pub of_restore: Cluster,
     pub link: Arc<Link>,
     pub group: Arc<GroupOffsets>,
     /// Empty for a standby.
@@ -64,8 +65,8 @@ impl Question {
         };
         let partitions = || self.changelogs.iter().map(|(partition, _)| partition);
         let ids = lookups::topic_ids(&self.cluster, partitions()).await?;
-        let starts = lookups::offsets(&self.cluster, partitions(), EARLIEST).await?;
-        let ends = lookups::offsets(&self.cluster, partitions(), LATEST).await?;
+        let starts = lookups::offsets(&self.of_restore, partitions(), EARLIEST).await?;
+        let ends = lookups::offsets(&self.of_restore, partitions(), LATEST).await?;
         let log = |(partition, is_source): &(TopicPartition, bool)| {
             let (start, end) = (starts[partition], ends[partition]);
             let limit = is_source.then(|| positions.get(partition).copied().unwrap_or(start));

@@ -204,6 +204,7 @@ impl Thread {
         let question = Question {
             shared: Arc::clone(&self.shared),
             cluster: self.cluster.clone(),
+            of_restore: self.of_restore.clone(),
             link: Arc::clone(&self.link),
             group: Arc::clone(&self.offsets),
             inputs: slot.inputs.clone(),

@@ -1,5 +1,7 @@
 //! Which records a consumer returns after the application or the cluster has changed something.
 
+use std::sync::Mutex;
+
 use protocol::ErrorCode;
 
 use super::*;
@@ -283,6 +285,23 @@ async fn a_former_leader_does_not_reset_the_position() {
 }
 
 #[tokio::test]
+async fn a_position_with_a_later_epoch_is_reset_only_after_all_replicas_have_responded() {
+    let [leader, other] = TestBroker::pair();
+    leader.state().refuses_fetches = Some(ErrorCode::OffsetOutOfRange);
+    other.state().is_frozen = true;
+    let config = ConsumerConfig { offset_reset: OffsetReset::None, ..config(Assignor::Range) };
+    let mut consumer = assigned(leader.cluster(), config);
+    consumer.seek_with_epoch(&partition(), 1, Some(3));
+    tokio::select! {
+        outcome = consumer.recv() => panic!("{outcome:?}"),
+        () = leader.until(|state| state.count(ApiKey::Fetch) > 1) => {}
+    }
+    other.state().is_frozen = false;
+    let error = timeout(TIMEOUT, consumer.recv()).await.unwrap().unwrap_err();
+    assert_eq!(error.code(), Some(ErrorCode::OffsetOutOfRange));
+}
+
+#[tokio::test]
 async fn a_leader_is_confirmed_while_a_request_waits_at_the_other_broker() {
     let [former, current] = TestBroker::pair();
     current.state().second_leads = true;
@@ -293,7 +312,8 @@ async fn a_leader_is_confirmed_while_a_request_waits_at_the_other_broker() {
     let connection = cluster.node(crate::NodeId(2)).await.unwrap();
     tokio::spawn(async move { connection.call(&protocol::messages::FetchRequest::default()).await });
     current.until(|state| state.count(ApiKey::Fetch) > 0).await;
-    assert_eq!(cluster.confirm_leaders(&[partition()]).await[&partition()], 1);
+    cluster.confirm_leaders(&[partition()]).await.unwrap();
+    assert_eq!(cluster.known_leader_epoch(&partition()), Some(1));
     current.state().holds = None;
     let ends = list_offsets(&cluster, IsolationLevel::ReadUncommitted, &[(partition(), LATEST)]).await;
     assert!(ends[&partition()].is_ok());
@@ -308,19 +328,37 @@ async fn a_confirmation_ignores_a_broker_that_knows_only_a_deleted_topic() {
     cut_off.state().leader_epoch = 7;
     let cluster = leader.cluster();
     cluster.topic("t").await.unwrap();
-    assert_eq!(cluster.confirm_leaders(&[partition()]).await[&partition()], 0);
+    cluster.confirm_leaders(&[partition()]).await.unwrap();
+    assert_eq!(cluster.known_leader_epoch(&partition()), Some(0));
+}
+
+#[tokio::test]
+async fn a_confirmation_needs_each_replica_unless_it_has_left_the_cluster() {
+    let [leader, other] = TestBroker::pair();
+    let cluster = leader.cluster();
+    cluster.topic("t").await.unwrap();
+    other.state().is_frozen = true;
+    let error = cluster.confirm_leaders(&[partition()]).await.unwrap_err();
+    assert!(error.is_retriable() && error.to_string().contains("Broker 2"), "{error}");
+    leader.state().other_port = None;
+    cluster.confirm_leaders(&[partition()]).await.unwrap();
 }
 
 #[tokio::test]
 async fn an_offset_is_out_of_range_if_no_other_broker_knows_a_newer_leader() {
+    static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
+    let warn = |text: &str| WARNINGS.lock().unwrap().push(text.to_owned());
     for is_other_frozen in [false, true] {
         let [leader, other] = TestBroker::pair();
         leader.state().refuses_fetches = Some(ErrorCode::OffsetOutOfRange);
         other.state().is_frozen = is_other_frozen;
         let config = ConsumerConfig { offset_reset: OffsetReset::None, ..config(Assignor::Range) };
-        let mut consumer = assigned(leader.cluster(), config);
+        let cluster = Cluster::new(ClientConfig { warn, ..leader.cluster().config().clone() });
+        let mut consumer = assigned(cluster, config);
         let error = timeout(TIMEOUT / 3, consumer.recv()).await.unwrap().unwrap_err();
         assert_eq!(error.code(), Some(ErrorCode::OffsetOutOfRange), "{is_other_frozen}");
+        let has_warned = WARNINGS.lock().unwrap().iter().any(|text| text.contains("Could not confirm"));
+        assert_eq!(has_warned, is_other_frozen);
     }
 }
 
