@@ -18,7 +18,7 @@ use tokio::time::{Instant, sleep};
 const COMMIT_TIMEOUT_MS: i32 = 2_000;
 /// The last version of Produce that names topics.
 const PRODUCE_VERSION_MAX: i16 = 12;
-const RETRY_BACKOFF: Duration = Duration::from_millis(100);
+pub const RETRY_BACKOFF: Duration = Duration::from_millis(100);
 
 /// For each partition: its current leader epoch, and what is asked.
 pub type Asked<T> = BTreeMap<TopicPartition, (i32, T)>;

@@ -1,11 +1,14 @@
 //! The cluster that is copied.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use client::{Admin, Cluster, ClusterOptions, ErrorCode};
+use client::{Admin, Cluster, ClusterOptions, ErrorCode, TopicPartition};
 use protocol::messages::metadata_response::MetadataResponseTopic;
+use tokio::time::{Instant, sleep};
 
 use crate::error::{Error, Result, refuse};
+use crate::requests::RETRY_BACKOFF;
 use crate::{MirroredTopic, Settings};
 
 #[derive(Clone, Debug)]
@@ -37,6 +40,19 @@ impl Source {
 
     pub fn cluster(&self) -> &Cluster {
         &self.admin.cluster
+    }
+
+    /// Call it before you rely on the end offsets of these topics. A former leader that is cut off from its cluster lacks
+    /// the last records, so a copy would look complete, or seem to have records too many.
+    pub async fn confirm_leaders(&self, topics: &[MirroredTopic], retry_time: Duration) -> Result<()> {
+        let deadline = Instant::now() + retry_time;
+        let partitions: Vec<TopicPartition> = topics.iter().flat_map(MirroredTopic::partitions).collect();
+        loop {
+            match self.cluster().confirm_leaders(&partitions).await {
+                Err(error) if error.is_retriable() && Instant::now() < deadline => sleep(RETRY_BACKOFF).await,
+                outcome => return outcome.map_err(Error::Source),
+            }
+        }
     }
 
     /// The current metadata of these topics, or of all.

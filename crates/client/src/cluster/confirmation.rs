@@ -39,6 +39,7 @@ impl Cluster {
         }
         let mut pending = self.replicas_to_ask(partitions);
         let mut requests = self.request_metadata(&pending, &topics);
+        let known: BTreeSet<_> = self.state().metadata.brokers.keys().copied().collect();
         let mut errors = BTreeMap::new();
         while let Some(&first) = pending.keys().next() {
             let Ok(Some(Ok((id, outcome)))) = timeout_at(deadline, requests.join_next()).await else {
@@ -49,8 +50,11 @@ impl Cluster {
                 Ok(response) => {
                     // A broker that the controller has fenced is not listed, and leads nothing.
                     let listed: BTreeSet<_> = response.brokers.iter().map(|it| NodeId(it.node_id)).collect();
-                    pending.retain(|other, _| *other != id && listed.contains(other));
                     self.merge_newer(response);
+                    if !known.is_subset(&listed) {
+                        self.keep_brokers(&listed);
+                    }
+                    pending.retain(|other, _| *other != id && listed.contains(other));
                 }
                 Err(error) => drop(errors.insert(id, error)),
             }
@@ -107,6 +111,13 @@ impl Cluster {
         let connection = self.pool.connect(address, Purpose::Confirmation, self.options()).await?;
         let response = connection.call(request).await?;
         Error::check(response.error_code, None).map(|()| response)
+    }
+
+    /// Otherwise later metadata could come from the former leader again, for as long as its connection is open.
+    fn keep_brokers(&self, ids: &BTreeSet<NodeId>) {
+        self.state().metadata.brokers.retain(|id, _| ids.contains(id));
+        let addresses: Vec<_> = self.state().metadata.brokers.values().map(|it| it.address()).collect();
+        self.pool.avoid_all_but(&addresses);
     }
 
     /// The broker that has responded may be the one that is cut off, so only news is kept.

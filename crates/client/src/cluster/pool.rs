@@ -35,6 +35,8 @@ pub struct Pool {
 #[derive(Debug, Default)]
 struct Slot {
     connection: Option<Connection>,
+    /// The broker may be cut off from its cluster, and have old metadata.
+    is_avoided: bool,
     /// Held while a connection is being opened, so that concurrent callers do not open duplicates.
     opening: Arc<tokio::sync::Mutex<Option<Failure>>>,
 }
@@ -60,7 +62,8 @@ impl Pool {
     /// An open connection for general requests. One that is not waiting for a late response comes first.
     pub fn any(&self) -> Option<Connection> {
         let slots = self.slots();
-        let open = slots[Purpose::General as usize].values().filter_map(Slot::open);
+        let open =
+            slots[Purpose::General as usize].values().filter(|slot| !slot.is_avoided).filter_map(Slot::open);
         open.min_by_key(|connection| connection.is_late()).cloned()
     }
 
@@ -69,6 +72,13 @@ impl Pool {
         let slots = self.slots();
         let Some(slot) = slots[Purpose::General as usize].get(address) else { return false };
         slot.open().map_or_else(|| slot.opening.try_lock().is_err(), Connection::is_late)
+    }
+
+    /// Makes `any` skip the open connections to all other addresses. They stay open, so requests keep their order.
+    pub fn avoid_all_but(&self, addresses: &[String]) {
+        for (address, slot) in &mut self.slots()[Purpose::General as usize] {
+            slot.is_avoided = !addresses.contains(address);
+        }
     }
 
     pub async fn connect(
@@ -103,8 +113,9 @@ impl Pool {
                 Ok(connection) => {
                     *last_failure = None;
                     let mut slots = self.slots();
-                    slots[purpose as usize].entry(address.to_owned()).or_default().connection =
-                        Some(connection.clone());
+                    let slot = slots[purpose as usize].entry(address.to_owned()).or_default();
+                    slot.connection = Some(connection.clone());
+                    slot.is_avoided = false;
                     Ok(connection)
                 }
                 Err(error) => {

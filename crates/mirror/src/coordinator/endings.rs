@@ -66,6 +66,9 @@ impl Coordinator {
             })
         };
         let originals: Vec<MirroredTopic> = topics.iter().filter_map(original).collect();
+        if source.confirm_leaders(&originals, Duration::ZERO).await.is_err() {
+            return BTreeMap::new();
+        }
         let partitions = originals.iter().flat_map(MirroredTopic::partitions);
         let ends =
             requests::offsets_at_leaders(source.cluster(), partitions, Bound::HighWatermark, Duration::ZERO)

@@ -107,6 +107,7 @@ impl Coordinator {
 
     async fn source_ends(&self, topics: &[MirroredTopic]) -> Result<Ends> {
         let source = &self.mirror.source()?;
+        source.confirm_leaders(topics, RETRY_TIME).await?;
         let found = source.topics(Some(&Vec::from_iter(topics.iter().map(|topic| &*topic.name)))).await?;
         for topic in topics {
             if found.original(topic)?.partitions.len() != topic.partition_count as usize {

@@ -25,6 +25,7 @@ use track::{FetcherId, SourceLeader, Track};
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// A source's broker that hangs causes no error, so its partitions are looked up without one.
 const METADATA_AGE_MAX: Duration = Duration::from_secs(3);
+const CONFIRMATION_INTERVAL: Duration = Duration::from_secs(15);
 /// How far a partition's epoch is raised above the source's, so that not every election there needs a change here.
 const EPOCH_MARGIN: i32 = 10;
 const EPOCH_REQUEST_INTERVAL: Duration = Duration::from_millis(500);
@@ -104,6 +105,9 @@ impl Copier {
     }
 
     pub async fn run(self: Rc<Self>) {
+        // Dropping the set ends its task.
+        let mut background = JoinSet::new();
+        background.spawn_local(Rc::clone(&self).confirm_leaders_forever());
         let mut fetchers = JoinSet::new();
         let mut running: BTreeSet<FetcherId> = BTreeSet::new();
         let mut looked_up_at = Instant::now();
@@ -133,6 +137,19 @@ impl Copier {
                 }
             }
             sleep(CHECK_INTERVAL).await;
+        }
+    }
+
+    /// A former leader that is cut off from the source cluster names itself in its metadata, and reports no lag. After a
+    /// confirmation, `find_leaders` asks another broker.
+    async fn confirm_leaders_forever(self: Rc<Self>) {
+        loop {
+            sleep(CONFIRMATION_INTERVAL).await;
+            let partitions: Vec<_> = self.tracks.borrow().keys().cloned().collect();
+            if let Ok(source) = self.mirror.source() {
+                // A follower that is down does not hinder the copy. A promotion confirms the leaders by itself.
+                let _ = source.cluster().confirm_leaders(&partitions).await;
+            }
         }
     }
 

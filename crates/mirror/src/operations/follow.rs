@@ -101,6 +101,7 @@ pub async fn discards(
             topic.name
         );
     }
+    source.confirm_leaders(std::slice::from_ref(topic), RETRY_TIME).await?;
     let (state, _) = read_state(&own.any().await?).await?;
     let found = defects::find(destination, source, State::new(&state), std::slice::from_ref(topic)).await?;
     let mut obstacle =

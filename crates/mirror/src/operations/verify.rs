@@ -66,6 +66,7 @@ pub(crate) async fn compare_partitions(
 ) -> Result<Vec<Comparison>> {
     let own = &destination.admin.cluster;
     source.topics(Some(&[&topic.name])).await?.original(topic)?;
+    source.confirm_leaders(std::slice::from_ref(topic), RETRY_TIME).await?;
     let policies = Policy::of_copies(&destination.admin, source, [&*topic.name].into()).await?;
     let is_compacted = policies.iter().any(|(_, policy)| policy.is_compacted);
     let ends = match topic.entry.phase {

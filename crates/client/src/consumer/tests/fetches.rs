@@ -333,6 +333,18 @@ async fn a_confirmation_ignores_a_broker_that_knows_only_a_deleted_topic() {
 }
 
 #[tokio::test]
+async fn metadata_no_longer_comes_from_a_broker_that_a_confirmation_has_found_fenced() {
+    let [former, current] = TestBroker::pair();
+    current.state().second_leads = true;
+    current.state().leader_epoch = 1;
+    current.state().other_port = None;
+    let cluster = former.cluster();
+    cluster.confirm_leaders(&[partition()]).await.unwrap();
+    let response = cluster.refresh(Some(&["t"])).await.unwrap();
+    assert_eq!(response.topics[0].partitions[0].leader_id, 2);
+}
+
+#[tokio::test]
 async fn a_confirmation_needs_each_replica_unless_it_has_left_the_cluster() {
     let [leader, other] = TestBroker::pair();
     let cluster = leader.cluster();
