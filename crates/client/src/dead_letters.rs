@@ -125,7 +125,10 @@ impl DeadLetters {
     /// the topic are ignored.
     pub async fn list(&self, filter: &LetterFilter) -> Result<LetterPage, Error> {
         let (mut scanner, mut page) = (Scanner::new(&self.cluster), LetterPage::default());
-        for partition in self.partitions().await? {
+        let partitions = self.partitions().await?;
+        // A former leader lacks the last letters and marks.
+        self.cluster.confirm_leaders_or_warn(&partitions).await;
+        for partition in partitions {
             let from = match filter.after {
                 _ if filter.partition.is_some_and(|only| only != partition.partition) => continue,
                 Some(after) if after.partition > partition.partition => continue,

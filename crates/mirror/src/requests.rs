@@ -194,6 +194,10 @@ async fn find_leaders<T: Clone, R>(
         let topic = metadata.topics.get(&*partition.topic).ok_or_else(unknown)?;
         Error::check(topic.error.code(), None)?;
         let found = topic.partition(partition.partition).ok_or_else(unknown)?;
+        // The broker that has responded may be a former leader.
+        if cluster.known_leader_epoch(partition) > Some(found.leader_epoch) {
+            return Err(Error::Broker(ErrorCode::NotLeaderOrFollower, None));
+        }
         Ok((found.leader.ok_or(Error::Broker(ErrorCode::LeaderNotAvailable, None))?, found.leader_epoch))
     };
     let mut by_leader: BTreeMap<NodeId, Asked<T>> = BTreeMap::new();

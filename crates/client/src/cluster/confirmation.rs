@@ -19,6 +19,14 @@ use crate::Error;
 use crate::boxed::boxed;
 
 const TIMEOUT: Duration = Duration::from_secs(5);
+/// Connect's workers must read their topics within 3 s, also while a follower is frozen.
+const SHORT_GRACE: Duration = Duration::from_secs(1);
+
+/// A broker to ask, and the topics of which it has a replica.
+struct Replica<'a> {
+    address: String,
+    topics: BTreeSet<&'a str>,
+}
 
 impl Cluster {
     /// Asks the replicas of these partitions who leads them, and keeps the newest metadata. Call it before you rely on
@@ -26,7 +34,20 @@ impl Cluster {
     ///
     /// Fails if a replica does not respond within 5 s, unless another one reports that it has left the cluster.
     pub async fn confirm_leaders(&self, partitions: &[TopicPartition]) -> Result<(), Error> {
-        let deadline = Instant::now() + TIMEOUT;
+        self.confirm(partitions, TIMEOUT).await
+    }
+
+    /// Like `confirm_leaders`, for work that must go on although a replica cannot be reached. After a response, it waits
+    /// only 1 s for the others. A failure is passed to `ClientConfig::warn`.
+    pub async fn confirm_leaders_or_warn(&self, partitions: &[TopicPartition]) {
+        if let Err(error) = self.confirm(partitions, SHORT_GRACE).await {
+            (self.config().warn)(&error.to_string());
+        }
+    }
+
+    /// `grace` is the time that the other replicas get after the first response.
+    async fn confirm(&self, partitions: &[TopicPartition], grace: Duration) -> Result<(), Error> {
+        let mut deadline = Instant::now() + TIMEOUT;
         let topics: BTreeSet<&str> = partitions.iter().map(|partition| &*partition.topic).collect();
         for topic in topics.iter().filter(|topic| self.last_known_topic(topic).is_none()) {
             let loaded = timeout_at(deadline, self.topic(topic)).await.unwrap_or_else(|_| Err(timed_out()));
@@ -38,7 +59,7 @@ impl Cluster {
             }
         }
         let mut pending = self.replicas_to_ask(partitions);
-        let mut requests = self.request_metadata(&pending, &topics);
+        let mut requests = self.request_metadata(&pending);
         let known: BTreeSet<_> = self.state().metadata.brokers.keys().copied().collect();
         let mut errors = BTreeMap::new();
         while let Some(&first) = pending.keys().next() {
@@ -55,6 +76,7 @@ impl Cluster {
                         self.keep_brokers(&listed);
                     }
                     pending.retain(|other, _| *other != id && listed.contains(other));
+                    deadline = deadline.min(Instant::now() + grace);
                 }
                 Err(error) => drop(errors.insert(id, error)),
             }
@@ -62,42 +84,39 @@ impl Cluster {
         Ok(())
     }
 
-    /// Like `confirm_leaders`, for work that must go on although a replica cannot be reached. A failure is passed to
-    /// `ClientConfig::warn`.
-    pub async fn confirm_leaders_or_warn(&self, partitions: &[TopicPartition]) {
-        if let Err(error) = self.confirm_leaders(partitions).await {
-            (self.config().warn)(&error.to_string());
-        }
-    }
-
     /// The leader epoch of a partition in this client's metadata.
     pub fn known_leader_epoch(&self, partition: &TopicPartition) -> Option<i32> {
         Some(self.last_known_topic(&partition.topic)?.partition(partition.partition)?.leader_epoch)
     }
 
-    /// Returns the address of each broker. Those that are fenced have none.
-    fn replicas_to_ask(&self, partitions: &[TopicPartition]) -> BTreeMap<NodeId, String> {
-        let replicas = |partition: &TopicPartition| {
-            Some(self.last_known_topic(&partition.topic)?.partition(partition.partition)?.replicas.clone())
-        };
-        let ids: BTreeSet<_> =
-            partitions.iter().filter_map(replicas).filter(|ids| ids.len() > 1).flatten().collect();
+    /// Leaves out the brokers that are fenced, because they have no address.
+    fn replicas_to_ask<'a>(&self, partitions: &'a [TopicPartition]) -> BTreeMap<NodeId, Replica<'a>> {
+        let mut topics: BTreeMap<NodeId, BTreeSet<&str>> = BTreeMap::new();
+        for partition in partitions {
+            let Some(topic) = self.last_known_topic(&partition.topic) else { continue };
+            let replicated = topic.partition(partition.partition).filter(|it| it.replicas.len() > 1);
+            for id in replicated.iter().flat_map(|it| &it.replicas) {
+                topics.entry(*id).or_default().insert(&partition.topic);
+            }
+        }
         let state = self.state();
-        ids.into_iter().filter_map(|id| Some((id, state.metadata.brokers.get(&id)?.address()))).collect()
+        let replica = |(id, topics)| {
+            Some((id, Replica { address: state.metadata.brokers.get(&id)?.address(), topics }))
+        };
+        topics.into_iter().filter_map(replica).collect()
     }
 
     fn request_metadata(
         &self,
-        brokers: &BTreeMap<NodeId, String>,
-        topics: &BTreeSet<&str>,
+        replicas: &BTreeMap<NodeId, Replica>,
     ) -> JoinSet<(NodeId, Result<MetadataResponse, Error>)> {
         let topic = |name: &&str| MetadataRequestTopic { name: Some(Str::from(*name)), ..Default::default() };
-        let topics = Some(topics.iter().map(topic).collect());
-        let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
         let mut requests = JoinSet::new();
-        for (id, address) in brokers.clone() {
+        for (&id, replica) in replicas {
+            let topics = Some(replica.topics.iter().map(topic).collect());
+            let request = MetadataRequest { topics, allow_auto_topic_creation: false, ..Default::default() };
             let cluster = self.clone();
-            let request = request.clone();
+            let address = replica.address.clone();
             requests.spawn(boxed(async move { (id, cluster.ask_for_metadata(&address, &request).await) }));
         }
         requests
@@ -145,7 +164,7 @@ impl Cluster {
 }
 
 fn timed_out() -> Error {
-    Error::TimedOut(format!("no response within {} s", TIMEOUT.as_secs()))
+    Error::TimedOut("the request timed out".to_owned())
 }
 
 /// The result is retriable only if `cause` is, so that nobody repeats a failed authentication.

@@ -16,6 +16,8 @@ use crate::{MirroredTopic, Result};
 
 /// A failover does not wait longer for a source that may be gone.
 const SOURCE_TIMEOUT: Duration = Duration::from_millis(1500);
+
+type EndsByTopic = BTreeMap<String, BTreeMap<TopicPartition, i64>>;
 const RETRY_TIME: Duration = Duration::from_secs(1);
 
 impl Coordinator {
@@ -37,25 +39,36 @@ impl Coordinator {
         // A partition without a leader holds up only its own topic.
         topics.retain(|topic| topic.partitions().all(|name| finished[&name].is_ok()));
         let copied = copied_ends(own, &topics, RETRY_TIME).await?;
-        let source_ends = timeout(SOURCE_TIMEOUT, self.last_source_ends(&topics)).await.unwrap_or_default();
+        let mut source_ends =
+            timeout(SOURCE_TIMEOUT, self.last_source_ends(&topics)).await.unwrap_or_default();
+        let mut is_confirmed = false;
+        if !source_ends.is_empty()
+            && let Ok(Ok(ends)) = timeout(SOURCE_TIMEOUT, self.confirmed_source_ends(&topics)).await
+        {
+            source_ends = ends;
+            is_confirmed = true;
+        }
         let mut stopped = Vec::new();
         for topic in &topics {
             let mut transition = topic.entry.to(Phase::Stopped);
             let uncopied =
                 |(name, end): (&TopicPartition, &i64)| (end - copied.get(name).unwrap_or(&0)).max(0);
-            transition.to.uncopied =
-                source_ends.get(&*topic.name).map(|ends| ends.iter().map(uncopied).sum());
+            let count = source_ends.get(&*topic.name).map(|ends| ends.iter().map(uncopied).sum());
+            // A former leader may lack records, so it cannot show that none is missing.
+            transition.to.uncopied = count.filter(|count| is_confirmed || *count > 0);
             stopped.push((topic.id, transition));
         }
         self.mirror.destination.change_phases(&stopped).await?;
         Ok(all(finished).map(drop)?)
     }
 
+    async fn confirmed_source_ends(&self, topics: &[MirroredTopic]) -> Result<EndsByTopic> {
+        self.mirror.source()?.confirm_leaders(topics, Duration::ZERO).await?;
+        Ok(self.last_source_ends(topics).await)
+    }
+
     /// The ends of the topics for which the source can tell all of them, with partitions that were never copied.
-    async fn last_source_ends(
-        &self,
-        topics: &[MirroredTopic],
-    ) -> BTreeMap<String, BTreeMap<TopicPartition, i64>> {
+    async fn last_source_ends(&self, topics: &[MirroredTopic]) -> EndsByTopic {
         let Ok(source) = self.mirror.source() else { return BTreeMap::new() };
         let names: Vec<&str> = topics.iter().map(|topic| &*topic.name).collect();
         let Ok(found) = source.topics(Some(&names)).await else { return BTreeMap::new() };
@@ -66,9 +79,6 @@ impl Coordinator {
             })
         };
         let originals: Vec<MirroredTopic> = topics.iter().filter_map(original).collect();
-        if source.confirm_leaders(&originals, Duration::ZERO).await.is_err() {
-            return BTreeMap::new();
-        }
         let partitions = originals.iter().flat_map(MirroredTopic::partitions);
         let ends =
             requests::offsets_at_leaders(source.cluster(), partitions, Bound::HighWatermark, Duration::ZERO)

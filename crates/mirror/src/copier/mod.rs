@@ -145,7 +145,10 @@ impl Copier {
     async fn confirm_leaders_forever(self: Rc<Self>) {
         loop {
             sleep(CONFIRMATION_INTERVAL).await;
-            let partitions: Vec<_> = self.tracks.borrow().keys().cloned().collect();
+            // One partition for each leader is enough to learn that it is fenced.
+            let led = |(name, track): (&TopicPartition, &Track)| Some((track.leader?.node, name.clone()));
+            let by_leader: BTreeMap<_, _> = self.tracks.borrow().iter().filter_map(led).collect();
+            let partitions: Vec<_> = by_leader.into_values().collect();
             if let Ok(source) = self.mirror.source() {
                 // A follower that is down does not hinder the copy. A promotion confirms the leaders by itself.
                 let _ = source.cluster().confirm_leaders(&partitions).await;

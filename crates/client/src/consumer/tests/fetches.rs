@@ -352,6 +352,7 @@ async fn a_confirmation_needs_each_replica_unless_it_has_left_the_cluster() {
     other.state().is_frozen = true;
     let error = cluster.confirm_leaders(&[partition()]).await.unwrap_err();
     assert!(error.is_retriable() && error.to_string().contains("Broker 2"), "{error}");
+    timeout(Duration::from_secs(4), cluster.confirm_leaders_or_warn(&[partition()])).await.unwrap();
     leader.state().other_port = None;
     cluster.confirm_leaders(&[partition()]).await.unwrap();
 }
