@@ -44,6 +44,7 @@ const SETTINGS = {
 };
 
 export class Cluster {
+  id = CLUSTER_ID;
   isKafka = KAFKA !== undefined;
   nodes = [];
   /** The bodies that the webhook of the alerts has received. */

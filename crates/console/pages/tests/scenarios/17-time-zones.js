@@ -20,7 +20,7 @@ export default async function ({ cluster, visit }) {
   await cluster.createTopic("clock", "--partitions 1 --config message.timestamp.after.max.ms=9000000000000");
   await cluster.addIdleGroup("clock-readers", "clock");
   for (const timestamp of [NOON - 1000, NOON]) {
-    const response = await fetch(`${cluster.url}/v3/clusters/Barnabas/topics/clock/records`, {
+    const response = await fetch(`${cluster.url}/v3/clusters/${cluster.id}/topics/clock/records`, {
       method: "POST",
       headers: { "Content-Type": "application/json" },
       body: JSON.stringify({ timestamp: new Date(timestamp), value: { type: "STRING", data: "tick" } }),
