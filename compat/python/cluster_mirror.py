@@ -384,7 +384,8 @@ def main() -> None:
     try:
         source.start()
         destination.start()
-        until("source", lambda: source.run("topics list") is not None)
+        # Kafka 2.8 answers requests before it has learned of its own broker.
+        until("source", lambda: source.producer().list_topics(timeout=5).brokers)
         until("destination", lambda: destination.run("cluster status"))
         prepare(source)
         # These get the first producer ids, which the source has used too.
