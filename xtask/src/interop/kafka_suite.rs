@@ -22,6 +22,8 @@ const ISOLATED: [&str; 6] = [
     "MetadataRequestTest",
     "UncleanLeaderElectionTest",
 ];
+/// It declares only combined nodes and stops their brokers, which in a process of ours would stop the controller too.
+const ALWAYS_ISOLATED: &str = ".TransactionsTest";
 
 #[derive(Args)]
 pub struct KafkaSuite {
@@ -45,6 +47,7 @@ impl KafkaSuite {
         for class in classes {
             let is_isolated = ISOLATED.iter().any(|name| class.rsplit('.').next() == Some(name));
             let mut run = Command::new(harness.join("run.sh"));
+            run.env("SUITE_ISOLATED", class.ends_with(ALWAYS_ISOLATED).to_string());
             run.arg(&results).arg(class).env("SUITE_HOME", &home).env("SUITE_WORK", folder.join("nodes"));
             run.env("SUITE_ONE_TYPE", if is_isolated { "isolated" } else { "combined" });
             finish(with_barnabas(&mut run)?)?;
