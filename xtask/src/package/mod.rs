@@ -18,7 +18,7 @@ use anyhow::{Result, ensure};
 use clap::{Args, ValueEnum};
 use rustix::fs::Mode;
 
-use crate::support::shell::{cargo, root};
+use crate::support::shell::root;
 use crate::support::{install, subject};
 
 pub use crates::Crates;
@@ -112,21 +112,10 @@ impl Package {
     }
 
     fn binary(&self) -> Result<PathBuf> {
-        if self.quick || std::env::var_os("BARNABAS_BINARY").is_some() {
-            subject::build(subject::Kind::Barnabas)?;
-        } else {
+        if !self.quick {
             subject::use_dist_profile();
-            // Only the last crate gets the flag, so the benchmarks share the other crates.
-            cargo(&[
-                "rustc",
-                "--profile=dist",
-                "--locked",
-                "--package=barnabas",
-                "--bin=barnabas",
-                "--",
-                "-Ctarget-feature=+crt-static",
-            ])?;
         }
+        subject::build(subject::Kind::Barnabas)?;
         subject::binary()
     }
 }

@@ -220,7 +220,7 @@ impl Settings {
     }
 }
 
-/// From now on, this process builds and runs Barnabas as the packages have it, with link-time optimization.
+/// From now on, this process builds and runs Barnabas as the packages have it: static, with link-time optimization.
 pub fn use_dist_profile() {
     IS_DIST.store(true, Ordering::Relaxed);
 }
@@ -234,6 +234,19 @@ fn profile() -> &'static str {
 pub fn build(kind: Kind) -> Result<()> {
     if kind == Kind::Kafka || std::env::var_os("BARNABAS_BINARY").is_some() {
         return Ok(());
+    }
+    if IS_DIST.load(Ordering::Relaxed) {
+        // Only the last crate gets the flag, because procedural macros cannot be linked statically.
+        let link_statically = "-Ctarget-feature=+crt-static";
+        return cargo(&[
+            "rustc",
+            "--profile=dist",
+            "--locked",
+            "-pbarnabas",
+            "--bin=barnabas",
+            "--",
+            link_statically,
+        ]);
     }
     cargo(&["build", "--profile", profile(), "--quiet", "--package", "barnabas"])
 }
