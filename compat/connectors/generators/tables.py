@@ -36,7 +36,8 @@ def session(database: Database) -> Iterator[Any]:
     """A cursor whose time zone is UTC."""
     server: Any = database.server
     if database.kind == "sqlite":
-        with contextlib.closing(sqlite3.connect(server / f"{database.name}.db", 60, isolation_level=None)) as file:
+        path = server / f"{database.name}.db"
+        with contextlib.closing(sqlite3.connect(path, timeout=60, isolation_level=None)) as file:
             yield file.cursor()
         return
     with contextlib.closing(server.connect(database.name)) as connection, connection.cursor() as cursor:
