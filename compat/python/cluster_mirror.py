@@ -122,8 +122,6 @@ def new_source(options: argparse.Namespace) -> Cluster:
     users = 'username="admin" password="admin-secret" user_admin="admin-secret" user_mirror="mirror-secret"'
     lines = [
         f"log.dirs={source.folder}/data",
-        f"advertised.listeners=SASL_PLAINTEXT://127.0.0.1:{port}",
-        "inter.broker.listener.name=SASL_PLAINTEXT",
         "sasl.enabled.mechanisms=PLAIN",
         "sasl.mechanism.inter.broker.protocol=PLAIN",
         f"listener.name.sasl_plaintext.plain.sasl.jaas.config={PLAIN_LOGIN} {users};",
@@ -143,7 +141,9 @@ def new_source(options: argparse.Namespace) -> Cluster:
     if options.zookeeper:
         lines += [
             "broker.id=1",
-            f"listeners=SASL_PLAINTEXT://127.0.0.1:{port}",
+            f"listeners=SASL_PLAINTEXT://127.0.0.1:{port},PLAINTEXT://127.0.0.1:{port + 2}",
+            # The SASL client of Kafka 2.8 needs the Security Manager's API, which fails since Java 24.
+            "inter.broker.listener.name=PLAINTEXT",
             f"zookeeper.connect=127.0.0.1:{port + 1}",
             "zookeeper.session.timeout.ms=6000",
             "authorizer.class.name=kafka.security.authorizer.AclAuthorizer",
@@ -156,6 +156,8 @@ def new_source(options: argparse.Namespace) -> Cluster:
             "node.id=1",
             "process.roles=broker,controller",
             f"listeners=SASL_PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{port + 1}",
+            f"advertised.listeners=SASL_PLAINTEXT://127.0.0.1:{port}",
+            "inter.broker.listener.name=SASL_PLAINTEXT",
             "listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
             "controller.listener.names=CONTROLLER",
             f"controller.quorum.voters=1@127.0.0.1:{port + 1}",
