@@ -24,9 +24,7 @@ LD_LIBRARY_PATH='$PWD/rust/usr/lib/x86_64-linux-gnu' exec '$PWD/rust/usr/bin/rus
 END
 
 cd "$checkout"
-# Debian's Rust is a few releases older than the workspace requires.
-RUSTC=$CACHE/rustc cargo rustc --locked --ignore-rust-version --package barnabas --bin barnabas \
-    --target $target --target-dir "$CACHE/target" \
+RUSTC=$CACHE/rustc cargo rustc --locked --package barnabas --bin barnabas --target $target --target-dir "$CACHE/target" \
     --config "target.$target.linker='aarch64-linux-gnu-gcc'" --config profile.dev.debug-assertions=false \
     -- -Ctarget-feature=+crt-static
 cp "$CACHE/target/$target/debug/barnabas" "$CACHE"
