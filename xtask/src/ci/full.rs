@@ -219,8 +219,8 @@ mod tests {
         };
         assert_eq!(names("interop-connect").unwrap(), "interop-connect");
         assert_eq!(
-            names("package-builds package").unwrap(),
-            "package-builds package-crates package-make package-install package-containers"
+            names("package-arm64 package").unwrap(),
+            "package-arm64 package-crates package-make package-install package-containers package-dockerfile"
         );
         assert_eq!(names("fuzz pack"), None);
     }

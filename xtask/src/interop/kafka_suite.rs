@@ -23,13 +23,24 @@ const ISOLATED: [&str; 6] = [
     "UncleanLeaderElectionTest",
 ];
 /// It declares only combined nodes and stops their brokers, which in a process of ours would stop the controller too.
-const ALWAYS_ISOLATED: &str = ".TransactionsTest";
+const ALWAYS_ISOLATED: &str = "TransactionsTest";
+/// These take two fifths of the time, mostly in timeouts.
+const SLOW: [&str; 5] = [
+    "DescribeConsumerGroupTest",
+    "RemoteTopicCrudTest",
+    "ResetConsumerGroupOffsetTest",
+    "ShareConsumerTest",
+    "UncleanLeaderElectionTest",
+];
 
 #[derive(Args)]
 pub struct KafkaSuite {
     /// The test classes. Those of classes.txt need no package [default: all of classes.txt]
     #[arg(value_name = "CLASS")]
     classes: Vec<String>,
+    /// Leave out five slow classes
+    #[arg(long, conflicts_with = "classes")]
+    short: bool,
 }
 
 impl KafkaSuite {
@@ -45,9 +56,13 @@ impl KafkaSuite {
         }
         let results = folder.join("results");
         for class in classes {
-            let is_isolated = ISOLATED.iter().any(|name| class.rsplit('.').next() == Some(name));
+            let name = class.rsplit('.').next().unwrap_or_default();
+            if self.short && SLOW.contains(&name) {
+                continue;
+            }
+            let is_isolated = ISOLATED.contains(&name);
             let mut run = Command::new(harness.join("run.sh"));
-            run.env("SUITE_ISOLATED", class.ends_with(ALWAYS_ISOLATED).to_string());
+            run.env("SUITE_ISOLATED", (name == ALWAYS_ISOLATED).to_string());
             run.arg(&results).arg(class).env("SUITE_HOME", &home).env("SUITE_WORK", folder.join("nodes"));
             run.env("SUITE_ONE_TYPE", if is_isolated { "isolated" } else { "combined" });
             finish(with_barnabas(&mut run)?)?;
