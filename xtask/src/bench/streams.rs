@@ -76,7 +76,7 @@ struct Usage {
 impl StreamsBench {
     pub fn run(&self) -> Result<()> {
         subject::build(Kind::Barnabas)?;
-        let build_workloads = || subject::build_example("barnabas-streams", "workloads");
+        let build_workloads = || subject::build_example("workloads");
         let rust = self.workloads.clone().map_or_else(build_workloads, Ok)?;
         println!(
             "| Workload | Language | Seconds | CPU seconds | Records a CPU-second | Peak MiB |\n|---|---|--:|--:|--:|--:|"

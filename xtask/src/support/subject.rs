@@ -252,8 +252,9 @@ pub fn build(kind: Kind) -> Result<()> {
 }
 
 /// Builds an example with the profile of the binary. Returns its path.
-pub fn build_example(package: &str, example: &str) -> Result<PathBuf> {
-    cargo(&["build", "--profile", profile(), "--quiet", "--package", package, "--example", example])?;
+pub fn build_example(example: &str) -> Result<PathBuf> {
+    // With `--package`, Cargo would choose other features than for the binary, and compile the dependencies again.
+    cargo(&["build", "--profile", profile(), "--quiet", "--example", example])?;
     Ok(root().join("target").join(profile()).join("examples").join(example))
 }
 

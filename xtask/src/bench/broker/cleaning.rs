@@ -72,7 +72,7 @@ fn write_log(settings: &Settings, topic: &str, bytes: u64, codec: &str) -> Resul
 
 /// Runs the example `cleaner_load` of crate `storage`, and returns the line that it prints.
 fn run_example(arguments: &[&str]) -> Result<String> {
-    let program = build_example("storage", "cleaner_load")?;
+    let program = build_example("cleaner_load")?;
     Ok(quietly(Command::new(program).args(arguments))?.trim().to_owned())
 }
 

@@ -95,7 +95,7 @@ pub fn fetch(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
 
 /// Runs the example `crypto_floor` of crate `tls`, and returns the number that it prints.
 fn crypto_floor(arguments: &[&str]) -> Result<f64> {
-    let program = build_example("barnabas-tls", "crypto_floor")?;
+    let program = build_example("crypto_floor")?;
     Ok(quietly(Command::new(program).args(arguments))?.trim().parse()?)
 }
 

@@ -44,7 +44,7 @@ pub fn check(run: &mut Run, copier: Option<PathBuf>, duration: Duration, seed: u
 }
 
 fn build() -> Result<PathBuf> {
-    build_example("client", "copy_exactly_once")
+    build_example("copy_exactly_once")
 }
 
 /// Kills brokers, and kills or suspends copiers, for `duration`. Returns a summary of these faults.

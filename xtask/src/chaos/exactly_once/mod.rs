@@ -82,7 +82,7 @@ impl ExactlyOnce {
         let duration = Duration::try_from_secs_f64(self.minutes * 60.0).context("--minutes")?;
         subject::build(Kind::Barnabas)?;
         let scenarios = if self.scenarios.is_empty() { Scenario::value_variants() } else { &self.scenarios };
-        let build_workloads = || subject::build_example("barnabas-streams", "workloads");
+        let build_workloads = || subject::build_example("workloads");
         let workloads = || self.workloads.clone().map_or_else(build_workloads, Ok);
         let mut failed = Vec::new();
         for scenario in scenarios {
