@@ -29,7 +29,6 @@ pub const ONE_NODE: &[Headline] = &[
 
 pub const THREE_NODES: &[Headline] = &[
     headline("mix", "CPU of three nodes", "Production mix: CPU"),
-    headline("mix", "highest rate with p99 under 50 ms", "Production mix: highest rate, p99 under 50 ms"),
     headline("mix", "p99, low rate", "Production mix: p99 at 200 events per second"),
     headline("mix", "resident, three nodes", "Production mix: memory"),
     headline("replicated-1k", "CPU of three nodes", "CPU to replicate 1 KiB records"),

@@ -84,9 +84,10 @@ impl Line<'_> {
     }
 
     /// The ratio between two systems in each round, so that each ratio compares figures that were measured back to
-    /// back.
+    /// back. A round in which the lower figure is zero has none.
     fn ratios(&self, above: MeasuredSystem, below: MeasuredSystem) -> Vec<f64> {
-        self.of(above).iter().zip(self.of(below)).map(|(above, below)| above / below).collect()
+        let ratios = self.of(above).iter().zip(self.of(below)).map(|(above, below)| above / below);
+        ratios.filter(|ratio| ratio.is_finite()).collect()
     }
 }
 

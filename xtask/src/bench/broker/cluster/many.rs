@@ -47,7 +47,9 @@ pub fn measure(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     std::thread::sleep(idle);
     let cpu = (cluster.cpu_seconds()? - before) / idle.as_secs_f64();
     figures.push(less("CPU of three idle nodes", cpu, "cores"));
-    let times = if kind == Kind::Barnabas { bench.sizes.controllers } else { bench.sizes.kafka_faults };
+    // On a small machine, Kafka needs minutes after each kill until all replicas are in sync again.
+    let kafka_kills = bench.sizes.kafka_faults.div_ceil(3);
+    let times = if kind == Kind::Barnabas { bench.sizes.controllers } else { kafka_kills };
     figures.extend(controllers(bench, &mut cluster, times)?);
     // dropping the cluster kills the nodes; a controlled shutdown is avoided because it would sync the files of every
     // partition
