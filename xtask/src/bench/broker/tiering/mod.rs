@@ -134,6 +134,7 @@ fn table(figures: &[(System, Figure)]) -> String {
             found.map(|(_, one)| one.value)
         };
         let ratio = of(System::Barnabas).zip(of(System::Kafka)).map(|(ours, theirs)| ours / theirs);
+        let ratio = ratio.filter(|ratio| ratio.is_finite());
         let cells = [of(System::Barnabas), of(System::Kafka), ratio, of(System::BarnabasS3)];
         let cells = cells.map(|cell| cell.map_or("–".to_owned(), number)).join(" | ");
         let better = if figure.more_is_better { " ↑" } else { "" };
