@@ -5,7 +5,7 @@ cd "$1"
 
 apt-get update -q
 apt-get download docker.io containerd runc containernetworking-plugins tini conntrack \
-    iptables libip4tc2 libip6tc2 libxtables12 libnetfilter-conntrack3 libnfnetlink0
+    iptables libip4tc2 libip6tc2 libxtables12 libnetfilter-conntrack3 libnfnetlink0 libnftnl11
 for package in *.deb; do
     dpkg-deb --extract "$package" tools
     rm "$package"
