@@ -8,10 +8,6 @@ use futures_util::future::LocalBoxFuture;
 
 use crate::{Bytes, Data, Health, Result};
 
-/// In the config that [`validation_warnings`](crate::SourceConnector::validation_warnings) gets, the worker's
-/// `value.converter` stands under this name, and its keys under this prefix.
-pub const WORKER_VALUE_CONVERTER: &str = "worker.value.converter";
-
 /// The part of a record that a converter serves. It decides the subject in a schema registry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {

@@ -37,7 +37,7 @@ pub use config::{CheckedKey, Config, ConfigDef, Key, Refusal, UnknownKey, Width}
 pub use context::{
     ClusterView, ConnectorContext, OffsetReader, OffsetStore, SinkContext, SinkRequest, SourceContext,
 };
-pub use converter::{Converted, Converter, HeaderConverter, Role, WORKER_VALUE_CONVERTER};
+pub use converter::{Converted, Converter, HeaderConverter, Role};
 pub use data::{Data, Decimal, Field, Logical, Map, Schema, SchemaBuilder, Struct, Type, Value};
 pub use error::{Error, ErrorKind, Result};
 pub use health::{Health, HealthLog, Retry};

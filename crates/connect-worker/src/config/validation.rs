@@ -5,9 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use client::{ClientKind, ConsumerOptions, ProducerConfig, Properties, check_properties};
-use connect_api::{
-    CheckedKey, Config, ConfigDef, ConfigError, ConfigType, Key, Role, WORKER_VALUE_CONVERTER,
-};
+use connect_api::{CheckedKey, Config, ConfigDef, ConfigError, ConfigType, Key, Role};
 use serde_json::Value;
 use tokio::task::coop::consume_budget;
 use tokio::task::yield_now;
@@ -222,16 +220,7 @@ async fn connector_errors(config: &Unchecked, own: &Config) -> Vec<ConfigError> 
 
 async fn connector_warnings(config: &Unchecked, own: &Config) -> Vec<String> {
     match (config.plugin.source(), config.plugin.sink()) {
-        (Some(source), _) => {
-            let mut values = config.values.clone();
-            for (name, value) in &config.shared.settings.properties {
-                if let Some(rest) = name.strip_prefix("value.converter") {
-                    values.insert(format!("{WORKER_VALUE_CONVERTER}{rest}"), value.clone());
-                }
-            }
-            let with_converter = config.plugin.config_def().parse(&values);
-            source.validation_warnings(with_converter.as_ref().unwrap_or(own)).await
-        }
+        (Some(source), _) => source.validation_warnings(own).await,
         (_, Some(sink)) => sink.validation_warnings(own).await,
         _ => Vec::new(),
     }
