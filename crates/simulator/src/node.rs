@@ -269,6 +269,8 @@ impl Machine {
             metadata_version: version,
             wall_ms: 1,
         };
+        // A single node would take files from 1970 for a jump of its clock, and delete nothing by age.
+        self.files.set_time(crate::clock::EPOCH_MS);
         format(&self.files, &options).expect("formatting a disk without faults");
         self.files.sync_directory(Path::new("/")).expect("syncing a disk without faults");
         let log_directories = named.into_iter().map(|(path, id)| LogDirectoryConfig { path, id }).collect();
