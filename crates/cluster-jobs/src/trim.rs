@@ -39,7 +39,16 @@ pub async fn delete_records(
     let leader_of = |index| topic.partition(index).and_then(|partition| partition.leader);
     let mut outcomes = Vec::new();
     for (leader, below) in grouped(below.iter().map(|&(index, offset)| (leader_of(index), (index, offset)))) {
-        for (index, outcome) in at_leader(admin, topic, leader, &below).await {
+        let mut new_starts = at_leader(admin, topic, leader, &below).await;
+        if below.iter().all(|(_, offset)| *offset == ALL) && new_starts.iter().all(|(_, start)| start.is_ok())
+        {
+            // Each replica has closed its segment now. Records that arrived just before would keep it on the disk.
+            let again = at_leader(admin, topic, leader, &below).await;
+            if again.iter().all(|(_, start)| start.is_ok()) {
+                new_starts = again;
+            }
+        }
+        for (index, outcome) in new_starts {
             let deleted = |start: i64| start.saturating_sub(starts[0].get(index).unwrap_or(start)).max(0);
             outcomes.push((index, outcome.map(deleted)));
         }

@@ -150,6 +150,45 @@ fn deleted_records_stay_deleted_after_a_crash() {
 }
 
 #[test]
+fn deleted_records_leave_the_disk_although_later_ones_stay() {
+    let files_with = |node: &Node, value: &str| {
+        let directories = ["/data", "/data/t-0"].map(std::path::Path::new);
+        let paths =
+            directories.iter().flat_map(|at| node.files.names(at).into_iter().map(|name| at.join(name)));
+        let contents = paths.filter_map(|path| node.files.peek(&path));
+        contents.filter(|bytes| String::from_utf8_lossy(bytes).contains(value)).count()
+    };
+    for deletes_topic in [false, true] {
+        let mut node = Node::new(2);
+        node.journal_bytes = 1 << 20;
+        node.restart(2, false);
+        node.commit(vec![cluster_config(SAFE)]);
+        let topic_id = node.create_topic("t", 1, &[("retention.ms", "-1")]);
+        node.create_topic("other", 1, &[]);
+        let client = node.connect(0);
+        for _ in 0..3 {
+            crate::produce_fetch::produce(&mut node, client, "t", vec![(0, batch(&["secret"]))]);
+            crate::produce_fetch::produce(&mut node, client, "other", vec![(0, batch(&["a"]))]);
+        }
+        assert_eq!(files_with(&node, "secret"), 2, "the segment and the journal");
+        if deletes_topic {
+            node.delete_topic(topic_id);
+        } else {
+            let admin = node.connect(0);
+            node.send(admin, 2, delete_request(-1));
+            node.run();
+            crate::produce_fetch::produce(&mut node, client, "t", vec![(0, batch(&["later"]))]);
+        }
+        for _ in 0..130 {
+            node.pass(5000);
+            crate::produce_fetch::produce(&mut node, client, "other", vec![(0, batch(&["a"]))]);
+        }
+        assert_eq!(files_with(&node, "secret"), 0, "deletes_topic: {deletes_topic}");
+        assert_eq!(files_with(&node, "later") > 0, !deletes_topic);
+    }
+}
+
+#[test]
 fn a_replica_that_has_missed_a_deletion_cannot_lead() {
     for (eligible, expected) in [(vec![], ErrorCode::None), (vec![2], ErrorCode::RequestTimedOut)] {
         let mut cluster = cluster(2);

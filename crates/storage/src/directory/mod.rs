@@ -138,7 +138,8 @@ impl LogDirectory {
         self.used_journal().map_or(Ok(()), |journal| journal.close())
     }
 
-    fn used_journal(&self) -> Option<&Arc<Journal>> {
+    /// The journal, if a log has asked for it.
+    pub fn used_journal(&self) -> Option<&Arc<Journal>> {
         self.journal.get()?.as_ref()
     }
 

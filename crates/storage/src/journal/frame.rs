@@ -46,7 +46,7 @@ impl Entry<'_> {
 pub(super) struct Generation {
     /// It counts up from a random number.
     pub(super) id: u64,
-    /// Where the frames of the previous generation end in their file, or 0 for the first one.
+    /// Where the frames of the previous generation end in their file, or 0 if that file need not exist.
     pub(super) previous_end: u32,
 }
 

@@ -5,6 +5,9 @@
 //!
 //! A journal file is reused when no log has a `Hold` on it. All shards share a journal: they add entries, and a disk
 //! worker commits them.
+//!
+//! An erasure removes the copies of deleted records. It begins a generation, has the logs flushed, and removes the files
+//! of all earlier generations when no log holds them any more.
 
 mod frame;
 mod link_file;

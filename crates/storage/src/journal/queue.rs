@@ -35,6 +35,11 @@ struct Queue {
     outcome: Outcome,
     /// The bytes of all generations so far.
     position: u64,
+    /// What erasures have added to `Journal::position`, so that every log is due for a flush.
+    skipped_bytes: u64,
+    /// Records were deleted since the last erasure began.
+    has_deleted_records: bool,
+    is_erasing: bool,
     /// The number of holds on each generation.
     holds: BTreeMap<u64, usize>,
     last_partition: Option<TopicIdPartition>,
@@ -65,16 +70,17 @@ impl Hold {
 pub struct Commit {
     journal: Arc<Journal>,
     outcome: Outcome,
+    erases: bool,
 }
 
 impl Commit {
     /// This blocks, so it must run on a disk worker. It returns at once if another shard's commit has covered the entries.
     /// A lack of space is no error, and shows in `Log::on_committed`. After an error the log directory has failed.
     pub fn run(&self) -> io::Result<()> {
-        if self.outcome.get().is_some() {
-            return Ok(());
+        if self.outcome.get().is_none() {
+            self.journal.write_queue()?;
         }
-        self.journal.write_queue()
+        if self.erases { self.journal.erase() } else { Ok(()) }
     }
 }
 
@@ -99,7 +105,8 @@ impl Journal {
 
     /// How many bytes the journal has used so far. It only grows.
     pub fn position(&self) -> u64 {
-        lock(&self.queue).position
+        let queue = lock(&self.queue);
+        queue.position + queue.skipped_bytes
     }
 
     /// The `position` at which a log that adds its first entry now should be flushed. It is random, so that the logs
@@ -129,8 +136,36 @@ impl Journal {
         Some(Arc::clone(&queue.outcome))
     }
 
-    pub fn plan_commit(self: &Arc<Self>) -> Commit {
-        Commit { journal: Arc::clone(self), outcome: Arc::clone(&lock(&self.queue).outcome) }
+    /// With `erases`, the commit is followed by the next steps of an erasure.
+    pub fn plan_commit(self: &Arc<Self>, erases: bool) -> Commit {
+        Commit { journal: Arc::clone(self), outcome: Arc::clone(&lock(&self.queue).outcome), erases }
+    }
+
+    /// Called when a log has deleted records that the journal may have.
+    pub fn on_records_deleted(&self) {
+        lock(&self.queue).has_deleted_records = true;
+    }
+
+    pub fn needs_erasure(&self) -> bool {
+        let queue = lock(&self.queue);
+        queue.has_deleted_records || queue.is_erasing
+    }
+
+    fn erase(&self) -> io::Result<()> {
+        let writer = &mut *lock(&self.writer);
+        let mut queue = lock(&self.queue);
+        let begins = std::mem::take(&mut queue.has_deleted_records);
+        let oldest_hold = queue.holds.keys().next().copied();
+        drop(queue);
+
+        let is_erasing = writer.erase(begins, oldest_hold)?;
+        let mut queue = lock(&self.queue);
+        queue.position = writer.position();
+        queue.is_erasing = is_erasing;
+        if is_erasing {
+            queue.skipped_bytes += self.file_bytes as u64 * FILES;
+        }
+        Ok(())
     }
 
     /// Writes and syncs the entries of all shards. After an error, every later call fails too.

@@ -36,6 +36,8 @@ pub(super) struct Writer {
     salt: u64,
     frame: Vec<u8>,
     current: Option<CurrentFile>,
+    /// During an erasure, the first generation that stays.
+    erased_below: Option<u64>,
     failure: Option<String>,
     is_closed: bool,
 }
@@ -66,6 +68,7 @@ impl Writer {
             salt,
             frame: Vec::new(),
             current: None,
+            erased_below: None,
             failure: None,
             is_closed: false,
         }
@@ -89,11 +92,32 @@ impl Writer {
 
     /// Writes and syncs the frame. Returns false if the journal or the disk has no space for it.
     pub(super) fn write_frame(&mut self, oldest_hold: Option<u64>) -> io::Result<bool> {
+        self.unless_stopped(|writer| writer.try_write_frame(oldest_hold))
+    }
+
+    /// Takes an erasure as far as the holds allow. Returns true if steps remain.
+    pub(super) fn erase(&mut self, begins: bool, oldest_hold: Option<u64>) -> io::Result<bool> {
+        self.unless_stopped(|writer| {
+            // The previous erasure comes first, or steady deletions would keep moving its end.
+            writer.remove_erased_files(oldest_hold)?;
+            if begins && writer.current.is_some() {
+                writer.erased_below = Some(writer.next_generation());
+            }
+            if writer.erased_below == Some(writer.next_generation()) {
+                writer.try_next_generation(oldest_hold)?;
+            }
+            writer.remove_erased_files(oldest_hold)?;
+            Ok(writer.erased_below.is_some())
+        })
+    }
+
+    /// Returns false without running the step if the journal is closed.
+    fn unless_stopped(&mut self, step: impl FnOnce(&mut Writer) -> Result<bool>) -> io::Result<bool> {
         self.check_not_failed()?;
         if self.is_closed {
             return Ok(false);
         }
-        self.try_write_frame(oldest_hold).map_err(|error| {
+        step(self).map_err(|error| {
             let failure = self.failure.insert(error.to_string());
             io::Error::other(failure.as_str())
         })
@@ -101,15 +125,42 @@ impl Writer {
 
     fn try_write_frame(&mut self, oldest_hold: Option<u64>) -> Result<bool> {
         let size = self.frame.len() as u64;
-        if self.current.as_ref().is_none_or(|current| current.position + size > self.file_bytes) {
-            let generation = self.current.as_ref().map_or(0, |current| current.generation + 1);
-            let is_held = oldest_hold.is_some_and(|held| held + FILES <= generation);
-            if is_held || !had_resources(self.begin_generation(generation))? {
-                return Ok(false);
-            }
+        let is_full = self.current.as_ref().is_none_or(|current| current.position + size > self.file_bytes);
+        if is_full && !self.try_next_generation(oldest_hold)? {
+            return Ok(false);
         }
         let current = self.current.as_mut().expect("a generation has begun");
         had_resources(current.append(&mut self.frame, self.file_bytes))
+    }
+
+    fn next_generation(&self) -> u64 {
+        self.current.as_ref().map_or(0, |current| current.generation + 1)
+    }
+
+    fn try_next_generation(&mut self, oldest_hold: Option<u64>) -> Result<bool> {
+        let generation = self.next_generation();
+        let is_held = oldest_hold.is_some_and(|held| held + FILES <= generation);
+        Ok(!is_held && had_resources(self.begin_generation(generation))?)
+    }
+
+    fn remove_erased_files(&mut self, oldest_hold: Option<u64>) -> Result<()> {
+        let Some(first_kept) = self.erased_below else { return Ok(()) };
+        let next = self.next_generation();
+        if next <= first_kept || oldest_hold.is_some_and(|held| held < first_kept) {
+            return Ok(());
+        }
+        // A deleted or moved log has released its hold, and must not come back without its entries.
+        if !had_resources(self.sync_directory())? {
+            return Ok(());
+        }
+        for generation in next..first_kept + FILES {
+            let path = file_path(&self.directory, generation);
+            removal::unless_missing(removal::remove_at_once(&*self.file_system, &path), &path)?;
+        }
+        if had_resources(self.sync_directory())? {
+            self.erased_below = None;
+        }
+        Ok(())
     }
 
     fn begin_generation(&mut self, generation: u64) -> Result<()> {
@@ -118,11 +169,19 @@ impl Writer {
         let size = file.size().at_path(|| path.clone())?;
         // Besides the name of a new file, this syncs the renames of deleted and moved logs, whose holds are released.
         self.sync_directory()?;
-        let previous_end = self.current.as_ref().map_or(0, |previous| previous.position as u32);
+        // The files before an erasure's first generation go, and a replay must not miss their frames.
+        let previous_end = match &self.current {
+            Some(previous) if self.erased_below != Some(generation) => previous.position as u32,
+            _ => 0,
+        };
         let in_frames = Generation { id: self.salt.wrapping_add(generation), previous_end };
         let mut next = CurrentFile { file, path, generation, in_frames, position: 0, size };
         // This frame is synced alone, so that a torn write of the next one does not look like damage to old frames.
         next.append(&mut vec![0; FRAME_HEADER], self.file_bytes)?;
+        if self.erased_below.is_some() {
+            next.file.set_size(next.position).at_path(|| next.path.clone())?;
+            next.size = next.position;
+        }
         self.current = Some(next);
         Ok(())
     }

@@ -10,6 +10,9 @@ use crate::names::{DELETED, LOG, OFFSET_INDEX, SNAPSHOT, TIME_INDEX, TRANSACTION
 use crate::removal::{self, Removal};
 use crate::segment::Segment;
 
+/// A client that deletes each record that it has read gets at most this many segments between two retention checks.
+const DELETED_SEGMENTS_MAX: usize = 8;
+
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct RetentionResult {
     pub deleted_segments: usize,
@@ -75,6 +78,16 @@ impl Log {
         }
         self.set_start_offset(new_start);
         Ok(true)
+    }
+
+    /// Closes the active segment if it has deleted records, so that later records do not keep them on the disk. Returns
+    /// true if it has.
+    pub fn roll_deleted(&mut self, now_ms: i64) -> Result<bool> {
+        if self.start_offset <= self.active_segment_base() || self.count_below_start() >= DELETED_SEGMENTS_MAX
+        {
+            return Ok(false);
+        }
+        self.roll(now_ms)
     }
 
     pub(super) fn set_start_offset(&mut self, start: Offset) {

@@ -18,7 +18,9 @@ use crate::support::*;
 /// Eight files of three frames each.
 const JOURNAL_BYTES: u64 = 128 << 10;
 const LOGS: usize = 3;
-const STEPS: usize = 400;
+const STEPS: usize = 550;
+/// Until this step the journal comes round by itself.
+const ERASURES_FROM: usize = 400;
 
 type Records = Vec<(i64, String)>;
 type Result<T = ()> = anyhow::Result<T>;
@@ -72,7 +74,7 @@ impl Node {
             append(log, &batch(&[value], 0));
             entries.push(log.add_to_journal(&self.journal));
         }
-        self.journal.plan_commit().run().unwrap();
+        self.journal.plan_commit(false).run().unwrap();
         for (log, to) in self.logs.iter_mut().zip(entries) {
             end_commit(log, to);
         }
@@ -149,7 +151,7 @@ fn a_commit_that_another_has_covered_does_not_wait_for_later_entries() {
     let mut add = |index: usize| {
         append(&mut node.logs[index], &batch(&["b"], 0));
         node.logs[index].add_to_journal(&node.journal).unwrap();
-        node.journal.plan_commit()
+        node.journal.plan_commit(false)
     };
     let [first, second] = [add(0), add(1)];
     first.run().unwrap();
@@ -189,6 +191,35 @@ fn a_full_journal_takes_entries_again_when_the_logs_are_flushed() {
     let system = node.into_system();
     system.crash_keeping_nothing();
     assert_eq!(recover(&system).0[0].len(), end);
+}
+
+#[test]
+fn an_erasure_waits_for_the_flushes_and_keeps_later_entries() {
+    let has = |node: &Node, value: &str| {
+        let contents = journal_files(&node.system).into_iter().filter_map(|path| node.system.peek(&path));
+        contents.into_iter().any(|bytes| String::from_utf8_lossy(&bytes).contains(value))
+    };
+    // The journal comes round in the longer runs, so its next file is a used one.
+    for commits in 1..40 {
+        let mut node = Node::new(1);
+        for _ in 0..commits {
+            (0..2).for_each(|index| node.flush(index));
+            assert!(node.commit("secret"));
+        }
+        let due = node.journal.flush_position(&mut node.random);
+        node.journal.on_records_deleted();
+        node.journal.plan_commit(true).run().unwrap();
+        assert!(has(&node, "secret") && node.journal.needs_erasure() && node.journal.position() >= due);
+
+        (0..2).for_each(|index| node.flush(index));
+        assert!(node.commit("later"));
+        node.journal.plan_commit(true).run().unwrap();
+        assert!(!has(&node, "secret") && !node.journal.needs_erasure(), "{commits} commits");
+        let system = node.into_system();
+        system.crash_keeping_nothing();
+        let (logs, warnings) = recover(&system);
+        assert_eq!((values(&logs[0]).last(), logs[0].len(), warnings), (Some(&"later"), commits + 1, vec![]));
+    }
 }
 
 #[test]
@@ -325,7 +356,7 @@ fn a_closed_journal_has_no_files_and_a_late_commit_makes_none() {
     node.logs[0].add_to_journal(&node.journal).unwrap();
     node.logs.iter_mut().for_each(|log| log.close(0).unwrap());
     node.directory.close_journal().unwrap();
-    node.journal.plan_commit().run().unwrap();
+    node.journal.plan_commit(false).run().unwrap();
     assert_eq!(journal_files(&node.system), [] as [PathBuf; 0]);
 }
 
@@ -382,7 +413,10 @@ fn random_step(node: &mut Node, models: &mut [Model], step: usize) -> Result {
             }
         }
         24..44 => {
-            node.journal.plan_commit().run()?;
+            if step >= ERASURES_FROM && step.is_multiple_of(8) {
+                node.journal.on_records_deleted();
+            }
+            node.journal.plan_commit(step.is_multiple_of(2) && node.journal.needs_erasure()).run()?;
             for (log, model) in node.logs.iter_mut().zip(&mut *models) {
                 end_commit(log, model.entry.take());
             }
@@ -462,7 +496,7 @@ fn a_failure_at_any_write_or_sync_loses_no_durable_record_and_brings_back_no_rem
         assert!(calls > 300, "{calls}");
         let mut node = Node::new(seed);
         let mut models: [Model; LOGS] = Default::default();
-        (0..STEPS).for_each(|step| random_step(&mut node, &mut models, step).unwrap());
+        (0..ERASURES_FROM).for_each(|step| random_step(&mut node, &mut models, step).unwrap());
         assert!(node.journal.position() > JOURNAL_BYTES, "the journal's files were reused");
     }
 }
@@ -471,7 +505,7 @@ fn a_failure_at_any_write_or_sync_loses_no_durable_record_and_brings_back_no_rem
 fn fuzz_failures() {
     each_seed(300, |random| {
         let fault = *pick(&[Fault::Halt, Fault::Error, Fault::Torn], random);
-        run_until_fault(random.next_u64(), random.below(500), fault);
+        run_until_fault(random.next_u64(), random.below(800), fault);
     });
 }
 

@@ -16,6 +16,11 @@ use crate::output::say;
 use crate::topics::{self, patterns};
 use crate::{ToolExit, consume, dates, own_command};
 
+const EMPTIED: &str = "Barnabas removes their bytes from its disks within about ten minutes.";
+const TRIMMED: &str = "Their bytes stay on the disks until all records of their segment are deleted.";
+const ELSEWHERE: &str =
+    "Backups keep them until they expire. A running mirror deletes them too, but MirrorMaker does not.";
+
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "topics",
     about: "Deletes records.",
@@ -66,12 +71,18 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             own_command::warn(topic_owners::warning(name));
         }
         patterns::confirm(parsed, &names, "Delete these records of all that match?")?;
+        let mut is_any_done = false;
         for (topic, plan) in topics.iter().zip(plan.chunk_by(|a, b| a.partition.topic == b.partition.topic)) {
             let own = match parsed.has("dry-run") {
                 true => count(&admin, topic, plan).await,
                 false => delete(&admin, topic, plan).await,
             };
+            is_any_done |= own.is_ok();
             own.unwrap_or_else(ToolExit::report_and_go_on);
+        }
+        if is_any_done && !parsed.has("dry-run") {
+            let on_disk = if target == Target::Latest { EMPTIED } else { TRIMMED };
+            eprintln!("{on_disk} {ELSEWHERE}");
         }
         Ok(())
     })
@@ -123,7 +134,8 @@ async fn count(admin: &Admin, topic: &Topic, plan: &[Planned]) -> Result<(), Too
 
 /// Goes on after a failure, and returns the first.
 async fn delete(admin: &Admin, topic: &Topic, plan: &[Planned]) -> Result<(), ToolExit> {
-    let below = Vec::from_iter(plan.iter().map(|one| (one.partition.partition, one.new)));
+    let offset = |planned: &Planned| if planned.target == Target::Latest { trim::ALL } else { planned.new };
+    let below = Vec::from_iter(plan.iter().map(|planned| (planned.partition.partition, offset(planned))));
     let mut deleted = 0i64;
     let mut failures = Vec::new();
     for (index, outcome) in trim::delete_records(admin, topic, &below).await {

@@ -18,6 +18,7 @@ impl LogDirectories<'_> {
     /// Deletes the log of a partition that the shard has removed.
     pub fn delete_log(&mut self, turn: &mut Turn, partition: Partition) {
         self.logs.checkpoints.on_log_removed(partition.log.stored.partition().clone());
+        self.logs.erase_from_journal(partition.directory);
         let directories = self.logs.directories.clone();
         let started = directories.at(partition.directory);
         let delay_ms = partition.config.file_delete_delay_ms;

@@ -37,8 +37,11 @@ impl LogDirectories<'_> {
         let mut held_up = Vec::new();
         for slot in self.partitions.all_slots() {
             self.roll_for_upload(turn, slot);
+            // A crash, a full disk or an earlier release may have left this undone.
+            self.open_logs().roll_deleted(turn, slot);
             held_up.extend(self.open_logs().apply_retention_to(turn, slot).map(|future| (slot, future)));
         }
+        self.logs.request_erasures();
         if self.cluster.clock.is_in_doubt(turn.now) {
             // The producers may be right. The quorum reports the wrong clock of a node.
             return;

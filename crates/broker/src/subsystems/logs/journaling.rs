@@ -24,6 +24,8 @@ const FULL_WARNING_INTERVAL_MS: i64 = 600_000;
 pub(super) struct Journaling {
     pub wanted: BTreeMap<DirectoryIndex, BTreeSet<Slot>>,
     committing: BTreeSet<DirectoryIndex>,
+    /// The directories whose next commit also erases deleted records.
+    erasing: BTreeSet<DirectoryIndex>,
     /// For each log with entries, the `Journal::position` at which it is flushed.
     flush_positions: BTreeMap<DirectoryIndex, BTreeMap<Slot, u64>>,
     idle_from_us: u64,
@@ -48,6 +50,25 @@ impl Logs {
     ) -> Option<Arc<Journal>> {
         let bytes_max = cluster.node.settings.log_journal_max_bytes;
         self.directories.at(directory).directory.journal(bytes_max, turn.random).cloned()
+    }
+
+    /// Called when records were deleted. The next retention check begins to remove their copies.
+    pub(super) fn erase_from_journal(&self, directory: DirectoryIndex) {
+        if let Some(journal) = self.directories.at(directory).directory.used_journal() {
+            journal.on_records_deleted();
+        }
+    }
+
+    pub(super) fn request_erasures(&mut self) {
+        for directory in self.directories.indexes() {
+            let journal = self.directories.at(directory).directory.used_journal();
+            if journal.is_some_and(|journal| journal.needs_erasure())
+                && !self.disk.failed.contains(&directory)
+            {
+                self.journaling.erasing.insert(directory);
+                self.journaling.wanted.entry(directory).or_default();
+            }
+        }
     }
 }
 
@@ -86,7 +107,8 @@ impl LogDirectories<'_> {
             flush_positions.entry(slot).or_insert_with(|| journal.flush_position(turn.random));
             parts.push((partition.id, to));
         }
-        if parts.is_empty() {
+        let erases = self.logs.journaling.erasing.remove(&directory);
+        if parts.is_empty() && !erases {
             return;
         }
         turn.metrics.flushes += 1;
@@ -95,7 +117,7 @@ impl LogDirectories<'_> {
         self.logs.journaling.committing.insert(directory);
         let token = self.logs.disk.begin(Job::Commit { directory, parts });
         self.logs.watch_sync(turn, self.cluster, token, directory, true);
-        turn.effects.push(Effect::CommitJournal { token, directory, commit: journal.plan_commit() });
+        turn.effects.push(Effect::CommitJournal { token, directory, commit: journal.plan_commit(erases) });
     }
 
     pub(super) fn on_committed(

@@ -35,6 +35,30 @@ impl OpenLogs<'_> {
             self.logs.new_starts.entry(partition.id).or_default();
             turn.timers.set_if_unset(Timer::NewLogStarts, turn.after_ms(INTERVAL_MS));
         }
+        // A follower's start also moves with its leader's retention, whose records have long left the journal.
+        let is_recent = partition.log.log_start_offset() >= partition.log.stored.active_segment_base();
+        if has_moved && is_recent {
+            self.logs.erase_from_journal(partition.directory);
+        }
+        self.roll_deleted(turn, slot);
+    }
+
+    /// Lets retention remove the deleted records of the active segment.
+    pub(super) fn roll_deleted(&mut self, turn: &mut Turn, slot: Slot) {
+        let Some(partition) = self.partitions.at_mut(slot) else { return };
+        if partition.offline || !self.cluster.layers().has_safe_defaults() {
+            return;
+        }
+        match partition.log.stored.roll_deleted(turn.now.wall_ms) {
+            Ok(true) => {
+                self.logs.erase_from_journal(partition.directory);
+                self.logs.disk.request_flush(partition.directory, slot);
+            }
+            Ok(false) => {}
+            Err(error) if error.is_directory_failed() => self.on_log_error(turn, slot, &error),
+            // The next retention check tries again.
+            Err(_) => {}
+        }
     }
 }
 
