@@ -2,7 +2,7 @@
 //! own for it, which its serde recognizes. Only the closures of `_nullable` operators get a `None`. The other operators
 //! count each null that they keep from their closure: see "Null keys and values" in `docs/streams/dsl.md`.
 
-use std::any::{Any, type_name};
+use std::any::{Any, TypeId, type_name};
 use std::borrow::Cow;
 
 use bytes::Bytes;
@@ -27,7 +27,7 @@ pub(crate) fn shown<'a, K: Item>(
 }
 
 /// The key that a closure gets for a record without one. Many topics have no keys, and their programs ignore the key.
-pub(crate) fn stand_in<K: Item>(context: &mut TaskContext) -> Result<K, BoxError> {
+fn stand_in<K: Item>(context: &mut TaskContext) -> Result<K, BoxError> {
     let key = key_of("", 0).ok_or_else(|| no_stand_in(type_name::<K>()))?;
     let remedy = "give the stream a key type such as Option<String>, or use a _nullable operator";
     context.note_unseen_null(NullPart::Key, "the closure gets an empty key or zero in its place", remedy)?;
@@ -46,8 +46,50 @@ pub(crate) fn selected<K: Item, KOut: Item>(
         return Ok(Some(result));
     }
     // Only a second call tells an echo from a zero that the selector has found in the value.
-    let is_echo = key_of("12345", 12345).is_some_and(|other| !is_empty(&selector(&other)));
+    let is_echo = other_key().is_some_and(|other| !is_empty(&selector(&other)));
     Ok((!is_echo).then_some(result))
+}
+
+/// A key and a value, either of which may be null.
+type Pair<K, V> = (Option<K>, Option<V>);
+
+/// What `mapper` gives for a record without a key. As in [`selected`], an echo of the stand-in is a null.
+pub(crate) fn mapped_without_key<
+    K: Item,
+    V: Item,
+    KOut: Item,
+    VOut: Item,
+    Pairs: IntoIterator<Item = (KOut, VOut)>,
+>(
+    context: &mut TaskContext,
+    value: V,
+    mapper: impl Fn(K, V) -> Result<Pairs, BoxError>,
+) -> Result<Vec<Pair<KOut, VOut>>, BoxError> {
+    let pairs = Vec::from_iter(mapper(stand_in(context)?, value.clone())?);
+    // A value that only depends on the key, such as its length, must not become a deletion.
+    let may_be_key = |value: &VOut| TypeId::of::<VOut>() == TypeId::of::<K>() && is_empty(value);
+    let is_doubtful = pairs.iter().any(|(key, value)| is_empty(key) || may_be_key(value));
+    let others = if is_doubtful { other_key().and_then(|key| mapper(key, value).ok()) } else { None };
+    let mut others = others.into_iter().flatten();
+    let without_echoes = |(key, value): (KOut, VOut)| {
+        let Some((other_key, other_value)) = others.next() else { return (Some(key), Some(value)) };
+        let is_key_echo = is_empty(&key) && !is_empty(&other_key);
+        let is_value_echo = may_be_key(&value) && is_other_key(&other_value);
+        ((!is_key_echo).then_some(key), (!is_value_echo).then_some(value))
+    };
+    Ok(pairs.into_iter().map(without_echoes).collect())
+}
+
+/// The key of a closure's second call.
+fn other_key<K: Item>() -> Option<K> {
+    key_of("12345", 12345)
+}
+
+fn is_other_key(item: &dyn Any) -> bool {
+    fn is<T: Item + PartialEq>(item: &dyn Any) -> bool {
+        item.downcast_ref::<T>().is_some_and(|item| other_key::<T>().as_ref() == Some(item))
+    }
+    [is::<String>, is::<Bytes>, is::<Vec<u8>>, is::<i64>, is::<i32>, is::<i16>].iter().any(|is| is(item))
 }
 
 /// `text` or `number` as a key, for the types that have a stand-in.

@@ -9,7 +9,7 @@ use streams_topology::{BoxError, Context, Item, Outcome, Record, TaskContext};
 
 use super::{KStream, Terminal};
 use crate::graph::{Effect, Make};
-use crate::nulls::{drop_unseen, pass_unseen, selected, shown, stand_in};
+use crate::nulls::{drop_unseen, mapped_without_key, pass_unseen, selected, shown};
 use crate::step::{forward, step};
 
 impl<K: Item, V: Item> KStream<K, V> {
@@ -134,7 +134,8 @@ impl<K: Item, V: Item> KStream<K, V> {
         self.with_selected_key(selector)
     }
 
-    /// Replaces each key and value. A record without a value is dropped, and a missing key becomes an empty text or zero;
+    /// Replaces each key and value. A record without a value is an error. For a missing key the mapper gets an empty text
+    /// or zero, which becomes a null again if it is returned; the mapper then runs twice.
     /// [`map_nullable`](Self::map_nullable) gives both nulls to the mapper.
     pub fn map<KOut: Item, VOut: Item>(
         &self,
@@ -258,7 +259,13 @@ impl<K: Item, V: Item> KStream<K, V> {
             let Some(value) = value else {
                 return drop_unseen(context, "use map_nullable or flat_map_nullable");
             };
-            for (key, value) in mapper(key.map_or_else(|| stand_in(context), Ok)?, value)? {
+            let Some(key) = key else {
+                for (key, value) in mapped_without_key(context, value, &mapper)? {
+                    forward(context, Record { key, value, timestamp, headers: headers.clone() })?;
+                }
+                return Ok(());
+            };
+            for (key, value) in mapper(key, value)? {
                 forward(
                     context,
                     Record { key: Some(key), value: Some(value), timestamp, headers: headers.clone() },

@@ -148,3 +148,15 @@ fn by_default_only_a_null_that_would_be_dropped_is_an_error() {
     assert!(error.contains("map_nullable") && error.contains("barnabas.unseen.nulls=warn"), "{error}");
     assert_eq!(run(|all: Plain| all.map_values(|value| value), "").unwrap().0.len(), INPUTS.len());
 }
+
+#[test]
+fn the_stand_in_of_a_null_key_does_not_leave_map() {
+    let keyless = |program: fn(Plain) -> Plain| {
+        let record = run(program, "warn").unwrap().0.remove(1);
+        [record.key, record.value].map(|part| part.unwrap_or_else(|| "null".to_owned()))
+    };
+    assert_eq!(keyless(|all| all.map(|key, value| (key, value))), ["null", "v"]);
+    assert_eq!(keyless(|all| all.flat_map(|key, value| [(value, key)])), ["v", "null"]);
+    assert_eq!(keyless(|all| all.map(|_, _| (String::new(), String::new()))), ["", ""]);
+    assert_eq!(keyless(|all| all.map(|key, value| (value, "*".repeat(key.len())))), ["v", ""]);
+}
