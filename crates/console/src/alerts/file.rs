@@ -30,8 +30,16 @@ const KINDS: [(&str, Kind); 10] = [
     ("finding", Kind::Finding),
 ];
 /// The rules of a file that has none.
-const USUAL_RULES: [&str; 7] =
-    ["offline", "under-replicated", "disk", "certificate", "connector", "tiered-storage", "finding"];
+const USUAL_RULES: [&str; 8] = [
+    "offline",
+    "under-replicated",
+    "disk",
+    "certificate",
+    "connector",
+    "connector-warning",
+    "tiered-storage",
+    "finding",
+];
 
 type Result<T> = std::result::Result<T, String>;
 
@@ -307,6 +315,9 @@ mod tests {
             assert!(matches!(&receivers[0].way, Way::Mail(Mail { tls: "tls", to, .. }) if to.len() == 2));
         }
         assert_eq!(Alerts::parse(SLACK.as_bytes()).unwrap().rules.len(), USUAL_RULES.len());
+        // A source that fills its database's disk has only a warning.
+        let usual = Alerts::parse(SLACK.as_bytes()).unwrap().rules;
+        assert!(usual.iter().any(|rule| rule.kind == Kind::ConnectorWarning));
     }
 
     #[test]

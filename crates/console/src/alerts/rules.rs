@@ -150,8 +150,8 @@ impl Rule {
                 {
                     note(
                         &group.id,
-                        group.lag.map(|lag| lag > self.limit),
-                        Finding::Lag(group.lag.unwrap_or(0)),
+                        if group.lag_min > self.limit { Some(true) } else { group.lag.map(|_| false) },
+                        Finding::Lag(group.lag_min),
                     );
                 }
             }
@@ -194,7 +194,10 @@ impl Rule {
     /// Checks the statuses of connectors, and notes why Connect has not told all of them.
     pub fn check_connectors(&self, statuses: &Statuses) -> Findings {
         let mut found = Findings::new();
-        if let Some(why) = &statuses.omission {
+        // Both rules are usual ones, and an outage is one alert.
+        if self.kind == Kind::Connector
+            && let Some(why) = &statuses.omission
+        {
             found.insert("Connect".to_owned(), Some(Finding::NoConnect(why.clone())));
         }
         for (name, status) in statuses.by_name.iter().filter(|(name, _)| self.watches(name)) {
@@ -295,7 +298,12 @@ mod tests {
 
     #[test]
     fn each_rule_finds_its_subjects_and_says_which_are_unknown() {
-        let group = |id: &str, lag| GroupSample { id: id.to_owned(), lag, is_abandoned: id.ends_with("old") };
+        let group = |id: &str, lag: Option<i64>| GroupSample {
+            id: id.to_owned(),
+            lag,
+            lag_min: lag.unwrap_or(0),
+            is_abandoned: id.ends_with("old"),
+        };
         let topic = |name: &str, end_offsets| TopicSample {
             name: name.to_owned(),
             is_internal: false,
