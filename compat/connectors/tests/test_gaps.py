@@ -18,7 +18,8 @@ class Sink:
         kafka.create(name, config=topic_config)
         config = {"connector.class": "FileStreamSink", "file": self.file, "topics": name}
         config |= {"consumer.override.allow.auto.create.topics": False}
-        worker.put(name, config | {"key.converter": STRING, "value.converter": STRING})
+        self.config = config | {"key.converter": STRING, "value.converter": STRING}
+        worker.put(name, self.config)
         self.receives("first")
 
     def receives(self, value):
@@ -72,6 +73,22 @@ def test_what_happens_while_a_sink_is_stopped(events, expected, kafka, worker, n
     sink.receives("last")
     complaints = worker.complaints(name)
     assert (len(complaints) == 1 and expected in complaints[0]) if expected else not complaints, complaints
+
+
+@pytest.mark.parametrize(
+    ("events", "expected"), [([Sink.recreate], "recreated"), ([Sink.expire_read_records, Sink.expire_offsets], None)]
+)
+def test_what_happens_while_a_sink_is_deleted(events, expected, kafka, worker, name, folder):
+    sink = Sink(kafka, worker, name, folder)
+    worker.ask("DELETE", f"/connectors/{name}")
+    until("no active topics", lambda: not worker.ask("GET", f"/connectors/{name}/topics")[name]["topics"])
+    for event in events:
+        event(sink)
+    worker.put(name, sink.config)
+    sink.receives("last")
+    complaints = worker.complaints(name)
+    assert (len(complaints) == 1 and expected in complaints[0]) if expected else not complaints, complaints
+    until("the active topic", lambda: worker.ask("GET", f"/connectors/{name}/topics")[name]["topics"] == [name])
 
 
 @pytest.mark.full

@@ -66,6 +66,20 @@ def test_a_message_that_kafka_refuses_stays_in_the_session(worker, kafka, mosqui
     until("both acknowledgements", lambda: mosquitto.log().count(f"Received PUBACK from barnabas-{name}-0") == 2)
 
 
+@pytest.mark.parametrize("keys", [{}, {"mqtt.clean.session.enabled": False}])
+def test_a_deleted_source_ends_its_session_unless_that_was_chosen(worker, kafka, mosquitto, name, keys):
+    subscribe(worker, mosquitto, name, source(mosquitto, name, keys))
+    mosquitto.publish(f"{name}/a", [b"first"])
+    kafka.records(name, 1)
+    worker.ask("DELETE", f"/connectors/{name}")
+    mosquitto.publish(f"{name}/a", [b"queued"])
+    subscribe(worker, mosquitto, name, source(mosquitto, name, keys))
+    mosquitto.publish(f"{name}/a", [b"last"])
+    expected = [b"first", b"queued", b"last"] if keys else [b"first", b"last"]
+    assert [record.value() for record in kafka.records(name, len(expected))] == expected
+    assert not worker.complaints(name)
+
+
 def test_a_lost_session_is_told(worker, kafka, folder, name):
     with Mosquitto(folder) as server:
         subscribe(worker, server, name, source(server, name))

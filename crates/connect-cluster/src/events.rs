@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use client::boxed;
-use connect_worker::{Event, HealthReport, State};
+use connect_worker::{Event, HealthReport, KnownTopic, State};
 use tokio::time::Instant;
 
 use crate::local::Local;
@@ -35,10 +35,13 @@ pub fn on_event(shared: &Arc<Shared>, event: Event) {
             }
         }
         Event::TopicUsed { id, topic, known } if local.configs.contains(&id.connector) => {
-            let found = Some(TopicUse { task: id.task, time_ms: wall_clock_ms(), known });
+            let found = Some(TopicUse { task: id.task, time_ms: wall_clock_ms(), known, is_active: true });
             local.write_status(StatusRecord::Topic { connector: id.connector, topic, found });
         }
         Event::TopicUsed { .. } => {}
+        Event::FieldHidden { field, neighbours } => {
+            local.write_status(StatusRecord::HiddenField(field, neighbours));
+        }
         Event::MayWrite { id, check, answer } => {
             let job = Job::task(&id.connector, id.task);
             let offset = local.runs.get(&job).map(|run| run.offset);
@@ -143,7 +146,9 @@ impl Local {
     }
 
     pub fn on_status_record(&mut self, record: StatusRecord) {
-        if let StatusRecord::Topic { connector, found: None, .. } = &record {
+        if let StatusRecord::Topic { connector, found, .. } = &record
+            && found.as_ref().is_none_or(|found| !found.is_active)
+        {
             self.worker.forget_topics(connector);
         }
         let is_lasting = match &record {
@@ -154,8 +159,9 @@ impl Local {
         };
         let is_of_warnings =
             matches!(record, StatusRecord::Warnings(..) | StatusRecord::Acknowledgement { .. });
-        self.has_unsaved_topics |= self.member.is_none() && matches!(record, StatusRecord::Topic { .. });
-        self.statuses.replay(record);
+        self.has_unsaved_topics |= self.member.is_none()
+            && matches!(record, StatusRecord::Topic { .. } | StatusRecord::HiddenField(..));
+        self.replay_status(record);
         if is_lasting {
             self.save_failures();
         }
@@ -164,9 +170,30 @@ impl Local {
         }
     }
 
+    pub fn replay_status(&mut self, record: StatusRecord) {
+        match record {
+            StatusRecord::HiddenField(field, neighbours) => {
+                self.worker.recall_hidden_field(field, neighbours)
+            }
+            record => self.statuses.replay(record),
+        }
+    }
+
+    /// Empties a connector's list of topics. Their ids stay, to reveal a topic that is recreated before its next use.
     pub fn reset_topics(&mut self, connector: &str) {
-        for topic in self.statuses.topics.get(connector).cloned().unwrap_or_default().into_keys() {
-            self.write_status(StatusRecord::Topic { connector: connector.to_owned(), topic, found: None });
+        let mut records = Vec::new();
+        for (topic, found) in self.statuses.active_topics(connector) {
+            let record =
+                |found| StatusRecord::Topic { connector: connector.to_owned(), topic: topic.clone(), found };
+            // Kafka's workers understand only the tombstone.
+            records.push(record(None));
+            if let Some(known) = found.known.clone() {
+                // A user who deletes the group of a deleted sink wants a new start.
+                records.push(record(Some(TopicUse::inactive(KnownTopic { has_offsets: false, ..known }))));
+            }
+        }
+        for record in records {
+            self.write_status(record);
         }
     }
 
@@ -177,7 +204,7 @@ impl Local {
                 self.write_status(StatusRecord::Topic {
                     connector: connector.to_owned(),
                     topic,
-                    found: Some(found),
+                    found: found.is_active.then_some(found),
                 });
             }
         }

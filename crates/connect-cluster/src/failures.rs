@@ -1,7 +1,8 @@
 //! Permanent failures, which only the operator ends. The mark is a part of the job's status, and names the version of the
 //! connector's config to which it applies. A standalone worker has no status topic, and keeps marked statuses in a file.
 //! It keeps warnings in a second file, because a worker of release 0.4 would refuse them in the first. A third has the
-//! ids of the connectors' topics, which reveal a topic that was recreated while the worker was down.
+//! ids of the connectors' topics, and their hidden fields. These reveal a topic that was recreated, or a field that was
+//! renamed, while the worker was down.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -68,7 +69,7 @@ impl Local {
 
     pub fn load_files(&mut self) -> Result<(), Error> {
         self.load(FAILURES, "the tasks that have failed permanently start again")?;
-        self.load(TOPICS, "a topic that was recreated in the meantime is not detected")?;
+        self.load(TOPICS, "a recreated topic or a renamed hidden field is not detected")?;
         self.load(WARNINGS, "the warnings of earlier runs and their acknowledgements are lost")
     }
 
@@ -88,7 +89,7 @@ impl Local {
             serde_json::from_slice(&bytes).map_err(|error| refused(&error))?;
         for (key, value) in records {
             let record = StatusRecord::decode(key.as_bytes(), Some(value.to_string().as_bytes()));
-            self.statuses.replay(record.map_err(|error| refused(&error))?);
+            self.replay_status(record.map_err(|error| refused(&error))?);
         }
         Ok(())
     }
@@ -129,7 +130,9 @@ impl Local {
                 found: Some(found.clone()),
             })
         });
-        self.save(TOPICS, records, "the ids of the topics");
+        let hidden = self.worker.hidden_fields().into_iter();
+        let hidden = hidden.map(|(field, neighbours)| StatusRecord::HiddenField(field, neighbours));
+        self.save(TOPICS, records.chain(hidden), "the ids of the topics and the hidden fields");
     }
 
     fn save(&self, suffix: &str, records: impl Iterator<Item = StatusRecord>, content: &str) {

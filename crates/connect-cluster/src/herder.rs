@@ -197,9 +197,9 @@ impl Herder {
     /// The topics that a connector has used since the last reset, sorted.
     pub async fn active_topics(&self, name: &str) -> Result<Vec<String>, Error> {
         self.started().await?;
-        Ok(self.shared.read(|local| {
-            local.statuses.topics.get(name).into_iter().flatten().map(|(topic, _)| topic.clone()).collect()
-        }))
+        Ok(self
+            .shared
+            .read(|local| local.statuses.active_topics(name).map(|(topic, _)| topic.clone()).collect()))
     }
 
     /// The offsets of a source or a sink.

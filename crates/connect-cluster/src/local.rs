@@ -52,7 +52,7 @@ pub struct Local {
     pub has_ended: bool,
     pub configs: ConfigState,
     pub statuses: StatusState,
-    /// A standalone worker's file lacks a change of `statuses.topics`.
+    /// A standalone worker's file lacks a change of `statuses.topics` or of the hidden fields.
     pub has_unsaved_topics: bool,
     /// `None` in standalone mode, where statuses stay in memory.
     pub status_log: Option<TopicLog>,
@@ -124,6 +124,12 @@ impl Local {
 
     pub fn is_stopping(&self, connector: &str) -> bool {
         self.stopping.iter().any(|job| job.connector == connector)
+    }
+
+    /// Whether no task of the connector runs at any worker of the group.
+    pub fn have_tasks_stopped(&self, connector: &str) -> bool {
+        !self.is_stopping(connector)
+            && !self.member.as_ref().is_some_and(|member| member.may_run_tasks(connector))
     }
 
     pub fn on_config_record(&mut self, offset: i64, record: ConfigRecord) {
@@ -219,6 +225,7 @@ impl Local {
         let memory = TaskMemory {
             warnings: warnings.clone(),
             topics,
+            active_topics: self.statuses.active_topics(name).map(|(topic, _)| topic.clone()).collect(),
             has_used_transactions: self.configs.was_fenced(name),
         };
         match (task_id(job), permanent_failure.clone()) {

@@ -85,6 +85,9 @@ struct HeaderFrom {
 
 impl HeaderFrom {
     fn apply(&mut self, record: &mut Record) -> Result<()> {
+        if self.part.of(record).value.is_null() {
+            return Ok(());
+        }
         let purpose = if self.moves { "header move" } else { "header copy" };
         let mut data = std::mem::take(self.part.of(record));
         if data.schema.is_none() {

@@ -32,6 +32,9 @@ pub fn make(config: &Config, part: Part) -> Made {
         None => zero(&value),
     };
     part.transform(move |data, health| {
+        if data.value.is_null() {
+            return Ok(());
+        }
         guard.check(data, health)?;
         if data.schema.is_none() {
             return shape::change_map(&mut data.value, PURPOSE, |map| {

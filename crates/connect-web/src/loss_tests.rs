@@ -83,8 +83,6 @@ fn a_tombstone_that_is_the_only_sign_of_a_delete_needs_a_choice() {
         ("behavior.on.null.values=ignore", plain.clone(), tombstone(), false),
         ("behavior.on.null.values=delete", plain.clone(), tombstone(), false),
         ("", plain.clone(), tombstone().with_key(Data::NULL), false),
-        ("", row("t", &[("op", "d"), ("before", "")]), tombstone(), false),
-        ("", row("t", &[("__deleted", "true")]), tombstone(), false),
     ] {
         let records = [first, last];
         for outcome in [
@@ -103,17 +101,14 @@ fn a_tombstone_that_is_the_only_sign_of_a_delete_needs_a_choice() {
 }
 
 #[test]
-fn a_restart_does_not_separate_a_delete_event_from_its_tombstone() {
-    let url = serve(|_, _| Json::Null);
-    run(async {
-        let mut sink = SinkTest::start::<ConfluentHttpSink>(&[("http.api.url", &url)]).await.unwrap();
-        sink.put([Record::new("t".into(), r#"{"after":null,"op":"d"}"#).with_key("k")]).await.unwrap();
-        sink.restart().await.unwrap();
-        sink.put([tombstone()]).await.unwrap();
-        sink.deliver().await.unwrap();
-        sink.commit().await.unwrap();
-        assert_eq!(sink.committed("t", 0), Some(2));
-    });
+fn a_truncate_needs_a_choice_only_if_documents_stand_for_rows() {
+    let truncate = [row("t", &[("op", "t")]).with_key(Data::NULL)];
+    let error = sent::<ElasticsearchSink>("", json!({}), &truncate).unwrap_err().to_string();
+    assert!(error.contains("offset 0 of t-0") && error.contains("losses=skipped-changes"), "{error}");
+    for (keys, line) in [("barnabas.accept.losses=skipped-changes", ""), ("key.ignore=true", r#"{"op":"t"}"#)]
+    {
+        assert_eq!(sent::<ElasticsearchSink>(keys, json!({}), &truncate).unwrap(), line);
+    }
 }
 
 #[test]

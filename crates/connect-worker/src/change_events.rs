@@ -1,7 +1,7 @@
 //! What the worker knows of CDC sources, and of their records in Debezium's format.
 
 use client::Properties;
-use connect_api::{Data, Plugin, Record, Value};
+use connect_api::{Data, Map, Plugin, Record, Value};
 
 const POSTGRES_CLASS: &str = "io.debezium.connector.postgresql.PostgresConnector";
 
@@ -9,7 +9,7 @@ pub fn is_cdc_source(plugin: &Plugin) -> bool {
     plugin.source().is_some() && plugin.class.starts_with("io.debezium.connector.")
 }
 
-fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
+pub fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
     match value {
         Value::Struct(fields) => {
             fields.iter().find(|(field, _)| &*field.name == name).map(|(_, value)| value)
@@ -23,6 +23,16 @@ fn member<'a>(value: &'a Value, name: &str) -> Option<&'a Value> {
 pub fn operation(record: &Record) -> Option<&str> {
     member(&record.value.value, "source")?;
     member(&record.value.value, "op")?.as_str()
+}
+
+/// The table and the row of a change event without a schema.
+pub fn plain_row(event: &Value) -> Option<(&str, &Map)> {
+    member(event, "op")?;
+    let table = member(member(event, "source")?, "table")?.as_str()?;
+    ["after", "before"].into_iter().find_map(|name| match member(event, name)? {
+        Value::Map(row) => Some((table, row)),
+        _ => None,
+    })
 }
 
 fn table_of<'a>(data: &'a Data, suffix: &str) -> Option<&'a str> {

@@ -135,6 +135,13 @@ pub enum Event {
         /// What later runs must know of it.
         known: Option<crate::KnownTopic>,
     },
+    /// A task has learned where a hidden field is. The herder gives that to `Worker::recall_hidden_field` in all workers.
+    FieldHidden {
+        /// The field.
+        field: crate::HiddenField,
+        /// The fields around it.
+        neighbours: crate::Neighbours,
+    },
     /// An exactly-once source task starts, and waits for the outcome of a check.
     MayWrite {
         /// The task.

@@ -114,7 +114,7 @@ impl Instance {
     /// Must be called before the thread starts.
     pub fn recall(&self, memory: TaskMemory) {
         self.health.of_run().recall_warnings(memory.warnings);
-        lock(&self.used_topics).extend(memory.topics.keys().map(|topic| Arc::from(topic.as_str())));
+        lock(&self.used_topics).extend(memory.active_topics.into_iter().map(Arc::from));
         *lock(&self.known_topics) = memory.topics;
         self.has_used_transactions.store(memory.has_used_transactions, Ordering::Relaxed);
     }

@@ -1,6 +1,6 @@
 //! What a task learns from its earlier runs, also from those on other workers. The herder keeps it in the status topic.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use client::messages::MetadataResponse;
 use client::messages::metadata_response::MetadataResponseTopic;
@@ -13,6 +13,8 @@ pub struct TaskMemory {
     pub warnings: Vec<connect_api::Warning>,
     /// The topics that the connector has read or written.
     pub topics: BTreeMap<String, KnownTopic>,
+    /// Those of them that are in the connector's list of active topics.
+    pub active_topics: BTreeSet<String>,
     /// Whether a task of the source has ever asked to write in transactions.
     pub has_used_transactions: bool,
 }

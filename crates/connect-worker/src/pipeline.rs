@@ -10,6 +10,7 @@ use connect_api::{
 
 use crate::clients::with_prefix;
 use crate::config::ConnectorConfig;
+use crate::hidden_fields::Watch;
 use crate::task::TaskRun;
 use crate::tolerance::{Failure, Stage};
 use crate::{Error, WorkerSettings};
@@ -24,6 +25,7 @@ struct Step {
     transform: Named<dyn Transform>,
     /// The transform applies if the predicate's answer differs from the flag, which is `negate`.
     predicate: Option<(Named<dyn Predicate>, bool)>,
+    watch: Option<Watch>,
 }
 
 pub struct Pipeline {
@@ -31,6 +33,8 @@ pub struct Pipeline {
     value: Named<dyn Converter>,
     header: Named<dyn HeaderConverter>,
     steps: Vec<Step>,
+    /// The current record's topic before the transforms, if a step has a watch.
+    topic: Option<Arc<str>>,
 }
 
 /// A source's record in Kafka's bytes.
@@ -98,9 +102,18 @@ pub fn aliased<'a>(
 
 impl Pipeline {
     pub fn new(run: &TaskRun<'_>) -> Result<Pipeline> {
-        Pipeline::with_health(run.connector, &run.instance.health.of_run())
+        let config = run.connector;
+        let health = run.instance.health.of_run();
+        let mut pipeline = Pipeline::with_health(config, &health)?;
+        for (step, alias) in pipeline.steps.iter_mut().zip(config.common.list("transforms")) {
+            let (plugin, own) = aliased(&config.shared.plugins, config.values(), "transforms", alias)?;
+            step.watch = Watch::new(config, alias, plugin, &own, &health)?;
+        }
+        pipeline.topic = pipeline.steps.iter().any(|step| step.watch.is_some()).then(Arc::default);
+        Ok(pipeline)
     }
 
+    /// A pipeline for trials. It does not watch hidden fields, because it gets records out of their order.
     pub fn with_health(config: &ConnectorConfig, health: &Health) -> Result<Pipeline> {
         let (settings, plugins) = (&config.shared.settings, &*config.shared.plugins);
         let of_role = |key, role| -> Result<_> {
@@ -123,6 +136,7 @@ impl Pipeline {
             value: of_role("value.converter", Role::Value)?,
             header,
             steps: config.common.list("transforms").iter().map(step).collect::<Result<_>>()?,
+            topic: None,
         })
     }
 
@@ -134,8 +148,14 @@ impl Pipeline {
         origin: Option<&Origin>,
         next: &mut usize,
     ) -> Result<Outcome, Box<Failure>> {
+        if *next == 0
+            && let Some(topic) = &mut self.topic
+        {
+            *topic = Arc::clone(&record.topic);
+        }
+        let topic = self.topic.as_deref().unwrap_or_default();
         while let Some(step) = self.steps.get_mut(*next) {
-            if step.apply(record, origin)? == Outcome::Drop {
+            if step.apply(record, origin, topic)? == Outcome::Drop {
                 return Ok(Outcome::Drop);
             }
             *next += 1;
@@ -188,17 +208,23 @@ impl Step {
         let (plugin, own) = aliased(plugins, config.values(), "transforms", alias)?;
         let transform = Named(plugin.class.clone(), plugin.new_transform(&own)?);
         let Some(name) = config.common.optional_string(&format!("transforms.{alias}.predicate")) else {
-            return Ok(Step { transform, predicate: None });
+            return Ok(Step { transform, predicate: None, watch: None });
         };
         let (plugin, own) = aliased(plugins, config.values(), "predicates", name)?;
         let negates = config.common.boolean(&format!("transforms.{alias}.negate"));
         Ok(Step {
             transform,
             predicate: Some((Named(plugin.class.clone(), plugin.new_predicate(&own)?), negates)),
+            watch: None,
         })
     }
 
-    fn apply(&mut self, record: &mut Record, origin: Option<&Origin>) -> Result<Outcome, Box<Failure>> {
+    fn apply(
+        &mut self,
+        record: &mut Record,
+        origin: Option<&Origin>,
+        topic: &str,
+    ) -> Result<Outcome, Box<Failure>> {
         if let Some((Named(class, predicate), negates)) = &mut self.predicate
             && predicate.test(record).map_err(|error| Stage::Transformation.failure(class, error))?
                 == *negates
@@ -206,6 +232,13 @@ impl Step {
             return Ok(Outcome::Keep);
         }
         let Named(class, transform) = &mut self.transform;
-        transform.apply(record, origin).map_err(|error| Stage::Transformation.failure(class, error))
+        let failure = |error| Stage::Transformation.failure(class, error);
+        let Some(watch) = &mut self.watch else { return transform.apply(record, origin).map_err(failure) };
+        let is_new_schema = watch.check(topic, record).map_err(failure)?;
+        let outcome = transform.apply(record, origin).map_err(failure);
+        if is_new_schema {
+            watch.clear_warnings();
+        }
+        outcome
     }
 }

@@ -56,7 +56,13 @@ async fn run_with(
     // A task's config is stored, so the task starts even if its connector has refused to.
     connector.findings()?;
     connector.check_task_count(id.task as usize + 1)?;
-    let resolved = shared.settings.providers.resolve(task_config)?;
+    let mut resolved = shared.settings.providers.resolve(task_config)?;
+    if change_events::is_cdc_source(&connector.plugin) {
+        crate::own_clients::complete(
+            &mut resolved.values,
+            &connector.client(client::ClientKind::Producer, "")?,
+        );
+    }
     instance.hide(&resolved.secrets);
     let has_dead_letters = connector.connector_type() == ConnectorType::Sink
         && !connector.common.string("errors.deadletterqueue.topic.name").trim().is_empty();
@@ -115,7 +121,10 @@ impl TaskRun<'_> {
     /// Notes the state of a topic. The herder hears only of topics in which the connector has read or written a record.
     pub fn remember(&self, topic: &str, state: KnownTopic) {
         let earlier = lock(&self.instance.known_topics).insert(topic.to_owned(), state.clone());
-        if self.settings.tracks_topics && earlier != Some(state) && self.instance.has_used(topic) {
+        // Otherwise a sink that fails at a recreated topic would fail again after the operator's restart.
+        let is_recreated = earlier.as_ref().is_some_and(|earlier| state.replaces(earlier));
+        let is_news = earlier != Some(state) && (is_recreated || self.instance.has_used(topic));
+        if self.settings.tracks_topics && is_news {
             self.report_topic(topic);
         }
     }

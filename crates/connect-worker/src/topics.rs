@@ -88,3 +88,12 @@ pub fn topic_failure(name: &str, error: &client::Error, replication_key: &str) -
     };
     format!("Could not find or create the topic '{name}': {error}{advice}")
 }
+
+/// What to do about the broker's refusal of a record. It follows the error's text, and may be empty.
+pub(crate) fn record_advice(error: &client::Error) -> &'static str {
+    match error.code() {
+        Some(ErrorCode::MessageTooLarge) => " Raise the topic's max.message.bytes, and restart the task.",
+        Some(ErrorCode::RecordListTooLarge) => " Raise the topic's segment.bytes, and restart the task.",
+        _ => "",
+    }
+}

@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, timeout};
 
 use crate::connector::{self, TaskConfigsRequest};
+use crate::hidden_fields::{HiddenField, HiddenFields, Neighbours};
 use crate::instance::{Instance, Subject};
 use crate::offsets::{self, WorkerOffsets};
 use crate::threads::{Background, REQUEST_TIME_MAX};
@@ -26,6 +27,7 @@ pub struct Shared {
     pub settings: WorkerSettings,
     pub plugins: Arc<Plugins>,
     pub offsets: WorkerOffsets,
+    pub hidden_fields: Arc<HiddenFields>,
     pub background: Background,
 }
 
@@ -65,8 +67,10 @@ impl Worker {
     pub fn new(settings: WorkerSettings, plugins: Arc<Plugins>) -> Result<(Worker, Events), Error> {
         Worker::check(&settings, &plugins)?;
         let offsets = WorkerOffsets::new(&settings)?;
-        let shared = Arc::new(Shared { settings, plugins, offsets, background: Background::start()? });
         let (events, receiver) = mpsc::unbounded_channel();
+        let hidden_fields = Arc::new(HiddenFields::new(events.clone()));
+        let shared =
+            Arc::new(Shared { settings, plugins, offsets, hidden_fields, background: Background::start()? });
         Ok((Worker { shared, running: Arc::default(), events }, receiver))
     }
 
@@ -314,6 +318,32 @@ impl Worker {
     /// Makes the tasks of a connector report their topics again.
     pub fn forget_topics(&self, connector: &str) {
         self.active().filter(|one| one.subject.connector() == connector).for_each(|one| one.forget_topics());
+    }
+
+    /// Takes a stored [`Event::FieldHidden`] of this or another worker.
+    pub fn recall_hidden_field(&self, field: HiddenField, neighbours: Neighbours) {
+        lock(&self.shared.hidden_fields.known).insert(field, neighbours);
+    }
+
+    /// All that a standalone worker must store for `recall_hidden_field`.
+    pub fn hidden_fields(&self) -> BTreeMap<HiddenField, Neighbours> {
+        lock(&self.shared.hidden_fields.known).clone()
+    }
+
+    /// The config with which `reset_offsets` ends the sessions of a deleted MQTT source, which would queue messages for ever.
+    /// `None` for other connectors, and if the user has chosen the sessions or their ids, and so may use them again.
+    pub fn config_to_end_sessions(&self, config: &Properties) -> Option<Properties> {
+        const CLEAN: &str = "mqtt.clean.session.enabled";
+        self.plugin(config)?.config_def().get(CLEAN)?;
+        if self.connector_type(config) != Some(ConnectorType::Source)
+            || config.contains_key(CLEAN)
+            || config.contains_key("mqtt.client.id")
+        {
+            return None;
+        }
+        let mut config = config.clone();
+        config.insert(CLEAN.to_owned(), "true".to_owned());
+        Some(config)
     }
 
     /// None if the class is missing or unknown.

@@ -20,6 +20,8 @@ use crate::{AcknowledgedWarning, ConnectorInfo, ConnectorStatus, ConnectorType, 
 const START_TIME_LIMIT: Duration = Duration::from_secs(10);
 /// How long a change of offsets waits for the tasks at all workers to stop.
 const STOP_TIME_LIMIT: Duration = Duration::from_secs(30);
+/// How long the answer to a deletion waits for the end of the connector's MQTT sessions.
+const SESSIONS_TIME_LIMIT: Duration = Duration::from_secs(15);
 
 impl Herder {
     async fn lead(&self) -> Result<Leader, Error> {
@@ -149,10 +151,10 @@ impl Herder {
         self.shared.until(|local| !local.is_stopping(name)).await;
     }
 
-    /// Deletes a connector. Its offsets stay.
+    /// Deletes a connector. Its offsets stay, except those of the MQTT sessions that end with it.
     pub async fn delete_connector(&self, name: &str) -> Result<(), Error> {
         let leader = self.lead().await?;
-        self.config(name)?;
+        let config = self.config(name)?;
         let tombstones =
             vec![ConfigRecord::Connector(name.to_owned(), None), ConfigRecord::Target(name.to_owned(), None)];
         leader.write(tombstones).await?;
@@ -161,6 +163,24 @@ impl Herder {
             local.forget_warnings(name);
         });
         self.until_stopped(name).await;
+        if let Some(config) = self.shared.worker.config_to_end_sessions(&config) {
+            let late = |_| Error::internal("its tasks or the server took too long");
+            let ended = timeout(SESSIONS_TIME_LIMIT, self.end_sessions(name, &config)).await;
+            if let Err(error) = ended.map_err(late).flatten() {
+                tracing::warn!(
+                    "Delete the MQTT sessions of the deleted connector {name} on their server: {error}"
+                );
+            }
+        }
+        Ok(())
+    }
+
+    async fn end_sessions(&self, name: &str, config: &Properties) -> Result<(), Error> {
+        // A task that still runs would connect again, and so make a new session.
+        self.shared.until(|local| local.have_tasks_stopped(name)).await;
+        if self.config(name).is_err() {
+            self.shared.worker.reset_offsets(name, config).await?;
+        }
         Ok(())
     }
 
@@ -313,10 +333,7 @@ impl Herder {
     /// Makes sure that no task of the connector can still commit an offset, at any worker of the group.
     async fn prepare_offsets(&self, name: &str) -> Result<Properties, Error> {
         let config = self.stopped_config(name).await?;
-        let have_stopped = |local: &Local| {
-            !local.is_stopping(name)
-                && !local.member.as_ref().is_some_and(|member| member.may_run_tasks(name))
-        };
+        let have_stopped = |local: &Local| local.have_tasks_stopped(name);
         let late = |_| Error::new(409, format!("Tasks of connector {name} are still stopping. Try again"));
         timeout(STOP_TIME_LIMIT, self.shared.until(have_stopped)).await.map_err(late)?;
         if self.shared.exactly_once() == ExactlyOnce::Enabled

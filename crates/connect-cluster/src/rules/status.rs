@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use connect_worker::{HealthReport, KnownTopic, State};
+use connect_worker::{HealthReport, HiddenField, KnownTopic, Neighbours, State};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -65,6 +65,14 @@ pub struct TopicUse {
     pub time_ms: i64,
     /// Kafka's workers ignore this.
     pub known: Option<KnownTopic>,
+    /// False after a deletion of the connector or a reset of its topics. The offsets stay then, and so must `known`.
+    pub is_active: bool,
+}
+
+impl TopicUse {
+    pub fn inactive(known: KnownTopic) -> TopicUse {
+        TopicUse { task: 0, time_ms: 0, known: Some(known), is_active: false }
+    }
 }
 
 /// One record. `None` is a tombstone.
@@ -85,6 +93,8 @@ pub enum StatusRecord {
         id: String,
         value: Option<Acknowledgement>,
     },
+    /// Kafka's workers and those of release 0.5 skip this record in the same way.
+    HiddenField(HiddenField, Neighbours),
 }
 
 impl StatusRecord {
@@ -105,9 +115,15 @@ impl StatusRecord {
                 format!("acknowledgement-{id}:connector-{connector}"),
                 value.as_ref().map(|value| json!(value)),
             ),
+            StatusRecord::HiddenField(field, neighbours) => {
+                (format!("hidden-field-{}", json!(field)), Some(json!(neighbours)))
+            }
             StatusRecord::Topic { connector, topic, found } => (
                 format!("status-topic-{topic}:connector-{connector}"),
-                found.as_ref().map(|TopicUse { task, time_ms, known }| {
+                found.as_ref().map(|TopicUse { task, time_ms, known, is_active }| {
+                    if !is_active {
+                        return json!({ "known": known });
+                    }
                     let mut value = json!({ "topic": {
                         "name": topic, "connector": connector, "task": task, "discoverTimestamp": time_ms,
                     } });
@@ -128,7 +144,11 @@ impl StatusRecord {
                 let (task, time) = (&value["topic"]["task"], &value["topic"]["discoverTimestamp"]);
                 let found = match value.is_null() {
                     true => None,
+                    false if value["topic"].is_null() => {
+                        Some(TopicUse::inactive(KnownTopic::deserialize(&value["known"]).ok()?))
+                    }
                     false => Some(TopicUse {
+                        is_active: true,
                         task: u32::try_from(task.as_u64()?).ok()?,
                         time_ms: time.as_i64()?,
                         known: KnownTopic::deserialize(&value["known"]).ok(),
@@ -144,6 +164,10 @@ impl StatusRecord {
                     id: id.into(),
                     value,
                 });
+            }
+            if let Some(rest) = key.strip_prefix("hidden-field-") {
+                let neighbours = Neighbours::deserialize(&value).ok()?;
+                return Some(StatusRecord::HiddenField(serde_json::from_str(rest).ok()?, neighbours));
             }
             if let Some(rest) = key.strip_prefix("warnings-") {
                 return Some(StatusRecord::Warnings(parse_job(rest)?, Option::deserialize(&value).ok()?));
@@ -197,6 +221,8 @@ impl StatusState {
                 }
                 self.acknowledgements.retain(|_, all| !all.is_empty());
             }
+            // The worker holds these, because all of its tasks need the latest.
+            StatusRecord::HiddenField(..) => {}
             StatusRecord::Topic { connector, topic, found: Some(found) } => {
                 self.topics.entry(connector).or_default().insert(topic, found);
             }
@@ -210,6 +236,11 @@ impl StatusState {
                 }
             }
         }
+    }
+
+    /// The topics that a connector has used since its creation or the last reset.
+    pub fn active_topics(&self, connector: &str) -> impl Iterator<Item = (&String, &TopicUse)> {
+        self.topics.get(connector).into_iter().flatten().filter(|(_, found)| found.is_active)
     }
 
     /// Whether a former owner reports the end of a job that its next owner has already started.

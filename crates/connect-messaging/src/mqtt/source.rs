@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use connect_api::{
     Acknowledgement, Config, ConfigDef, ConfigError, Health, Key, Properties, Result, SourceConnector,
-    SourceContext, SourcePartition, SourceRecord, SourceTask,
+    SourceContext, SourceOffsetChanges, SourcePartition, SourceRecord, SourceTask,
 };
 use tokio::time::Instant;
 
@@ -60,6 +60,26 @@ impl SourceConnector for MqttSource {
 
     fn supports_exactly_once(_: &Config) -> Option<bool> {
         Some(false)
+    }
+
+    /// With clean sessions, deleting a task's offset also ends the session that it may have from earlier. The worker does
+    /// that when the connector is deleted.
+    async fn alter_offsets(config: &Config, offsets: &SourceOffsetChanges) -> Result<bool> {
+        if !config.boolean("mqtt.clean.session.enabled") {
+            return Ok(false);
+        }
+        let connector = config.originals().get("name").map_or("", String::as_str);
+        for (partition, _) in offsets.iter().filter(|(_, offset)| offset.is_none()) {
+            let id = partition.get("client.id").and_then(|id| id.as_str()).unwrap_or_default();
+            let Some(task) = id.rsplit('-').next().and_then(|task| task.parse().ok()) else { continue };
+            let mut options = Options::new(config, connector, task)?;
+            // The id of an earlier configuration may now be another connector's.
+            if options.greeting.client_id == id {
+                options.greeting.clean_session = true;
+                options.connect().await?.close().await;
+            }
+        }
+        Ok(false)
     }
 
     async fn task_configs(&mut self, config: &Config, tasks_max: usize) -> Result<Vec<Properties>> {

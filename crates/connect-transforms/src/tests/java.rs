@@ -158,6 +158,14 @@ fn every_record_is_the_one_that_java_gives() {
                     && records.contains(&index)
                     && format!("{ours:?}").contains(part)
             });
+            // Java fails at a tombstone or a missing key, although it has nothing to mask or to move.
+            let has_nothing_to_do =
+                ["MaskField", "HeaderFrom"].iter().any(|class| text(&case["class"]).contains(class))
+                    && fixture.expected(input, result).is_err_and(|failure| failure.ends_with("found: null"));
+            if has_nothing_to_do {
+                compare(&format!("record {index}"), ours, Ok(show(input)));
+                continue;
+            }
             if !is_corrected {
                 compare(&format!("record {index}"), ours, fixture.expected(input, result));
             }

@@ -2,11 +2,12 @@
 
 use std::io::Write;
 
-use connect_api::{Error, Record, Result, SinkRecord, TopicPartition, Value};
+use connect_api::{Error, Loss, Record, Result, SinkRecord, TopicPartition, Value};
 use serde_json::Value as Json;
 
 use super::document::{Document, Member, Style, members};
 use super::settings::{Id, Settings, Stream};
+use crate::template::field;
 
 /// A longer id makes the server refuse the whole request.
 const ID_BYTES_MAX: usize = 512;
@@ -77,6 +78,11 @@ impl<'a> Action<'a> {
         let Some(operation) = settings.operation_of(&record.record)? else { return Ok(None) };
         let (topic, origin) = (&record.record.topic, &record.origin);
         let id = match settings.id_of(topic) {
+            Id::Key if is_truncate(&record.record) => {
+                let what = "The source's table was truncated, and its documents would stay";
+                let keep = "delete the index's documents, and only then accept the loss";
+                return settings.accepted_losses.check(Loss::SkippedChanges, what, keep).map(|()| None);
+            }
             Id::Key => Some(id_of_key(&record.record.key.value)?),
             Id::Coordinates => {
                 // A transform may give several topics one name, and their offsets would then collide.
@@ -149,6 +155,10 @@ impl<'a> Action<'a> {
         }
         Ok(writeln!(out, "{more}}}}}")?)
     }
+}
+
+fn is_truncate(record: &Record) -> bool {
+    record.key.value.is_null() && field(&record.value.value, "op").and_then(Value::as_str) == Some("t")
 }
 
 fn id_of_key(key: &Value) -> Result<String> {

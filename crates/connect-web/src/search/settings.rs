@@ -71,7 +71,7 @@ pub struct Settings {
     pub on_conflict: String,
     /// Whether the user has set that key to something other than `fail`.
     pub accepts_conflicts: bool,
-    accepts_collisions: bool,
+    pub accepted_losses: AcceptedLosses,
     pub actions_max: usize,
     pub bytes_max: usize,
 }
@@ -96,7 +96,7 @@ impl Settings {
             on_malformed: Behavior::of(&word(config, "behavior.on.malformed.documents")),
             on_conflict: word(config, ON_CONFLICT),
             accepts_conflicts: chosen_word(config, ON_CONFLICT).is_some_and(|word| word != "fail"),
-            accepts_collisions: AcceptedLosses::of(config.originals()).contains(Loss::NameCollision),
+            accepted_losses: AcceptedLosses::of(config.originals()),
             actions_max: count(config, "batch.size"),
             bytes_max: count(config, "bulk.size.bytes"),
         }
@@ -162,7 +162,7 @@ impl Settings {
     pub fn collision(&self, indices: &mut Names, topic: &str, index: &str) -> Option<Error> {
         let is_derived = matches!(&self.naming, Naming::Pattern(pattern) if pattern.contains("${topic}"));
         if !is_derived
-            || self.accepts_collisions
+            || self.accepted_losses.contains(Loss::NameCollision)
             || self.id_of(topic) != Id::Key
             || self.renamed.contains_key(topic)
         {

@@ -20,7 +20,7 @@ use super::replays::Replays;
 use super::server::Server;
 use super::settings::{Id, Settings};
 use crate::delivery::{Behavior, Delivery, place_of};
-use crate::tombstones::{self, Tombstones};
+use crate::tombstones;
 use crate::transport::{Backoff, Retry};
 
 /// A router by date makes new indices for ever.
@@ -35,7 +35,6 @@ pub struct Writer {
     /// The mappings of the indices that exist, by the topic and by whether its records' schema is a struct.
     prepared: BTreeMap<(Arc<str>, Option<bool>), Rc<Json>>,
     indices: Names,
-    tombstones: Tombstones,
     /// The `Retry-After` of the last answer.
     retry_after: Option<Duration>,
     replays: Replays,
@@ -57,7 +56,6 @@ impl Writer {
             delivery,
             prepared: BTreeMap::new(),
             indices,
-            tombstones: Tombstones::default(),
             retry_after: None,
             replays: Replays::default(),
             conflicts,
@@ -119,10 +117,10 @@ impl Writer {
     }
 
     /// Whether the record would delete a document if `behavior.on.null.values` were not unset.
-    fn skips_delete(&mut self, record: &SinkRecord) -> bool {
+    fn skips_delete(&self, record: &SinkRecord) -> bool {
         let settings = &self.settings;
         let can_delete = settings.stream.is_none() && settings.id_of(&record.record.topic) == Id::Key;
-        settings.on_null.is_none() && can_delete && self.tombstones.is_needed(record)
+        settings.on_null.is_none() && can_delete && tombstones::is_delete(&record.record)
     }
 
     /// Returns the index's mapping, or null for a record without a schema, which has no dates.
@@ -274,14 +272,12 @@ impl Writer {
 
     pub fn safe_offsets(&self, mut current: SinkOffsets) -> SinkOffsets {
         self.replays.hold(&mut current);
-        self.tombstones.hold(&mut current);
         current
     }
 
     pub fn forget(&mut self, partitions: &[TopicPartition]) {
         self.delivery.forget(partitions);
         self.replays.forget(partitions);
-        self.tombstones.forget(partitions);
         self.is_retrying = false;
     }
 }

@@ -7,8 +7,7 @@ mod reporter;
 mod sender;
 
 use connect_api::{
-    Config, ConfigDef, ConfigError, Result, SinkConnector, SinkContext, SinkOffsets, SinkRecord, SinkTask,
-    TopicPartition,
+    Config, ConfigDef, ConfigError, Result, SinkConnector, SinkContext, SinkRecord, SinkTask, TopicPartition,
 };
 
 use crate::delivery::Behavior;
@@ -85,10 +84,6 @@ impl<const IS_AIVEN: bool> SinkTask for HttpTask<IS_AIVEN> {
 
     async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
         self.0.put(records).await
-    }
-
-    async fn pre_commit(&mut self, current: SinkOffsets) -> Result<SinkOffsets> {
-        Ok(self.0.safe_offsets(current))
     }
 
     async fn close(&mut self, partitions: &[TopicPartition]) -> Result<()> {

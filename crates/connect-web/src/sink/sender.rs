@@ -4,13 +4,13 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use connect_api::{Bytes, Config, Error, Result, SinkContext, SinkOffsets, SinkRecord, TopicPartition};
+use connect_api::{Bytes, Config, Error, Result, SinkContext, SinkRecord, TopicPartition};
 use http_client::http::Method;
 
 use super::plan::{Head, Plan};
 use super::reporter::Reporter;
 use crate::delivery::{Behavior, Delivery, place_of};
-use crate::tombstones::Tombstones;
+use crate::tombstones;
 use crate::transport::Response;
 
 /// The worker can commit, rebalance and stop only between two calls, and a slow server takes minutes for one poll.
@@ -26,20 +26,13 @@ pub struct Sender {
     plan: Plan,
     delivery: Delivery,
     reporter: Option<Reporter>,
-    tombstones: Tombstones,
     /// Fails the next `put`.
     failure: Option<Error>,
 }
 
 impl Sender {
     pub fn new(config: &Config, context: SinkContext, plan: Plan, reporter: Option<Reporter>) -> Sender {
-        Sender {
-            delivery: Delivery::new(config, context, plan.retry.clone()),
-            plan,
-            reporter,
-            tombstones: Tombstones::default(),
-            failure: None,
-        }
+        Sender { delivery: Delivery::new(config, context, plan.retry.clone()), plan, reporter, failure: None }
     }
 
     pub async fn put(&mut self, records: &[SinkRecord]) -> Result<()> {
@@ -71,13 +64,7 @@ impl Sender {
         }
     }
 
-    pub fn safe_offsets(&self, mut current: SinkOffsets) -> SinkOffsets {
-        self.tombstones.hold(&mut current);
-        current
-    }
-
     pub fn forget(&mut self, partitions: &[TopicPartition]) {
-        self.tombstones.forget(partitions);
         self.delivery.forget(partitions);
         self.failure = None;
     }
@@ -88,7 +75,7 @@ impl Sender {
             if self.delivery.is_done(record) || self.skips_tombstone(record) {
                 continue;
             }
-            let piece = self.plan.piece(&record.record);
+            let piece = self.plan.piece(&record.record, self.delivery.context.health());
             let fits = |batch: &Batch| {
                 let has_capacity =
                     batch.records.len() < self.plan.batch_size && batch.head.method != Method::DELETE;
@@ -119,7 +106,7 @@ impl Sender {
         let on_null = self.plan.on_null.as_deref();
         let may_skip = match on_null {
             Some(word) => matches!(word, "ignore" | "log"),
-            None => !self.tombstones.is_needed(record),
+            None => !tombstones::is_delete(&record.record),
         };
         let skips = may_skip && record.record.value.value.is_null();
         if skips {

@@ -13,6 +13,7 @@ use futures_util::future::try_join_all;
 use super::keys::aliases;
 use super::{ConnectorConfig, Unchecked};
 use crate::clients;
+use crate::hidden_fields::WARNING_KEY;
 use crate::pipeline::Pipeline;
 
 /// A user waits. Without an answer, the tasks' own checks remain.
@@ -20,8 +21,6 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 const TOPICS_MAX: usize = 100;
 /// The last records may be tombstones, or the markers of transactions.
 const SAMPLED_OFFSETS: i64 = 10;
-/// The start of the key of the transforms' warning about a name that has found no field.
-const WARNING_KEY: &str = "unmatched name ";
 
 /// Refuses a name that nearly matches a field, or that matches in no topic although each has a known schema.
 pub async fn unmatched_name(config: &Unchecked) -> Option<ConfigError> {
@@ -63,6 +62,7 @@ async fn try_transforms(config: &ConnectorConfig) -> Result<Option<String>> {
         }
         knows_all &= is_known;
     }
+    config.shared.hidden_fields.clear_warnings(&config.name, &health);
     let unmatched = health.warning_details().into_iter().find(|warning| warning.key.starts_with(WARNING_KEY));
     Ok(if knows_all { unmatched.map(|warning| warning.text) } else { None })
 }

@@ -27,7 +27,7 @@ impl Sink<'_> {
         if current.is_empty() {
             return Ok(());
         }
-        let wanted = match self.task.pre_commit(current).await {
+        let mut wanted = match self.task.pre_commit(current).await {
             Ok(wanted) => wanted,
             Err(error) => {
                 self.rewind(error.clone(), is_closing);
@@ -41,11 +41,13 @@ impl Sink<'_> {
         if let Some(dead_letters) = &self.dead_letters {
             dead_letters.flush().await?;
         }
+        self.tombstones.hold(&mut wanted);
         let offsets = self.progress.to_commit(&wanted, &read);
         let committed = |(partition, offset): (&TopicPartition, &i64)| {
             // The epoch of a later record reveals a truncation too.
             let leader_epoch = positions.get(partition).and_then(|at| at.leader_epoch);
-            (partition.clone(), Committed { offset: *offset, leader_epoch, metadata: String::new() })
+            let metadata = self.gaps.commit_metadata();
+            (partition.clone(), Committed { offset: *offset, leader_epoch, metadata })
         };
         // The consumer commits from another thread, so the end of this thread's runtime would not hold the commit back.
         if offsets.is_empty() || self.run.instance.wish().is_abandoned {

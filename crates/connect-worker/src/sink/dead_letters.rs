@@ -104,8 +104,9 @@ impl<'a> DeadLetters<'a> {
 
     fn refused(&self, error: &client::Error) -> Error {
         Error::failed(format_args!(
-            "Could not write a record to the dead letter queue '{}': {error}",
-            self.topic
+            "Could not write a record to the dead letter queue '{}': {error}{}",
+            self.topic,
+            crate::topics::record_advice(error)
         ))
     }
 }

@@ -44,7 +44,7 @@ impl Sink<'_> {
                 Ok(None) => {}
                 Err(error) => {
                     // The earlier records are put and committed, so that a restart begins at the bad record.
-                    let put = self.put().await;
+                    let put = self.put_converted().await;
                     self.hold(&records[index..]);
                     self.on_started(&records[..index]);
                     return worse(Err(error), put);
@@ -52,6 +52,12 @@ impl Sink<'_> {
             }
         }
         self.on_started(&records);
+        self.put_converted().await
+    }
+
+    async fn put_converted(&mut self) -> Result<()> {
+        let dropped = self.tombstones.drop_redundant(&mut self.batch);
+        self.run.instance.meter.update(|totals| totals.records_filtered += dropped as u64);
         self.put().await
     }
 

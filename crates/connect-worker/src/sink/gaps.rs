@@ -24,6 +24,9 @@ const DELETE_RETENTION_MS: i64 = 86_400_000;
 /// A sink that reads a compacted topic passes removed records all the time.
 const COMPACTION_CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
+/// The metadata of the commits of a sink that has begun without offsets. It keeps [`Health::is_new_sink`] true.
+const NEW_SINK: &str = "barnabas.new";
+
 /// Partitions, each with the offset that the sink has chosen, if it keeps its own.
 pub type Positions = BTreeMap<TopicPartition, Option<i64>>;
 
@@ -164,6 +167,10 @@ impl<'a> Gaps<'a> {
         }
     }
 
+    pub fn commit_metadata(&self) -> String {
+        if self.health.is_new_sink() == Some(true) { NEW_SINK.to_owned() } else { String::new() }
+    }
+
     pub fn on_commit(&self, offsets: &SinkOffsets) {
         for partition in offsets.keys() {
             if let Some(known) = self.run.known_topic(&partition.topic) {
@@ -210,10 +217,17 @@ impl<'a> Gaps<'a> {
                     if current.partitions > earlier.partitions {
                         self.grown.insert(name.to_owned());
                     }
-                    current.since_ms = earlier.since_ms;
+                    // A sink without offsets reads from the start, like a new one.
+                    if current.has_offsets {
+                        current.since_ms = earlier.since_ms;
+                    }
                 }
             }
             self.run.remember(name, current);
+        }
+        if self.health.is_new_sink().is_none() {
+            let is_marked = committed.values().any(|offset| offset.metadata == NEW_SINK);
+            self.health.set_new_sink(is_marked || committed.is_empty());
         }
         self.committed = committed;
         self.incomplete.retain(|partition| !positions.contains_key(partition));

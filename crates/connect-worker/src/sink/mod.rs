@@ -11,6 +11,7 @@ mod placeholders;
 mod predecessors;
 mod progress;
 mod stalls;
+mod tombstones;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -32,6 +33,7 @@ use missing_topics::Topics;
 use placeholders::Placeholders;
 use predecessors::Predecessors;
 use progress::Progress;
+use tombstones::Tombstones;
 
 use crate::error::worse;
 use crate::health::RetriedStep;
@@ -49,6 +51,8 @@ const LEAVING_ENDS: u32 = 97;
 const READ_BACKOFF: Duration = Duration::from_millis(500);
 /// The time in which the herder stores a new warning.
 const STATUS_DELAY: Duration = Duration::from_secs(3);
+/// How often a sink with `topics.regex` looks for new topics, unless the user has set `metadata.max.age.ms`.
+const NEW_TOPICS_INTERVAL_MS: &str = "5000";
 /// The longest wait. It keeps instants from overflowing.
 const WAIT_MAX: Duration = Duration::from_secs(86_400);
 
@@ -63,6 +67,7 @@ struct Sink<'a> {
     cluster: Cluster,
     gaps: Gaps<'a>,
     placeholders: Placeholders,
+    tombstones: Tombstones,
     /// The task's partitions, for `stalls`.
     assignment: watch::Sender<Vec<TopicPartition>>,
     /// The partitions that are not read until `gaps` has checked them.
@@ -133,6 +138,12 @@ fn subscribe(run: &TaskRun<'_>) -> Result<Subscription> {
     properties.entry("auto.offset.reset".to_owned()).or_insert_with(|| "earliest".to_owned());
     properties.insert("enable.auto.commit".to_owned(), "false".to_owned());
     properties.insert("group.id".to_owned(), group.clone());
+    // Each look lists all topics. One task suffices, because its rebalance makes the others look too.
+    if run.id.task == 0 && config.common.list("topics").is_empty() {
+        properties
+            .entry("metadata.max.age.ms".to_owned())
+            .or_insert_with(|| NEW_TOPICS_INTERVAL_MS.to_owned());
+    }
     let options = ConsumerOptions::from_properties(&properties)?;
     let heartbeat_interval = options.config.heartbeat_interval;
     let offset_reset = has_offset_reset.then_some(options.config.offset_reset);
@@ -198,6 +209,7 @@ impl<'a> Sink<'a> {
             progress: Progress::default(),
             gaps: Gaps::new(run, cluster.clone(), offset_reset),
             placeholders: Placeholders::new(run.connector.accepted_losses()),
+            tombstones: Tombstones::new(run.connector),
             assignment,
             cluster,
             unchecked: Positions::new(),
@@ -385,6 +397,7 @@ impl<'a> Sink<'a> {
         let committed = if may_commit { self.commit(partitions, true).await } else { Ok(()) };
         self.progress.remove(partitions);
         self.placeholders.forget(partitions);
+        self.tombstones.forget(partitions);
         self.drop_from_batch(|partition| partitions.contains(partition));
         self.unchecked.retain(|partition, _| !partitions.contains(partition));
         self.paused.retain(|partition| !partitions.contains(partition));

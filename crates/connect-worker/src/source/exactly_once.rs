@@ -91,7 +91,7 @@ pub fn transaction_error(error: &client::Error) -> Error {
         Some(ErrorCode::ProducerFenced | ErrorCode::InvalidProducerEpoch) => {
             " Another instance of the task has started, or the transaction took longer than producer.override.transaction.timeout.ms."
         }
-        _ => "",
+        _ => crate::topics::record_advice(error),
     };
     Error::Failed(format!("The transaction has failed: {error}{advice}"))
 }

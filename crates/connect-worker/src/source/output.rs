@@ -121,7 +121,7 @@ impl<'a> Output<'a> {
             (_, Some(timestamp @ ..0)) => format!("Invalid timestamp: {timestamp}"),
             _ if size + BATCH_OVERHEAD <= self.config.max_request_bytes => return Ok(size),
             _ => format!(
-                "The message is {} bytes when serialized which is larger than {}. Raise producer.override.max.request.size.",
+                "The message is {} bytes when serialized which is larger than {}. Raise producer.override.max.request.size and the topic's max.message.bytes.",
                 size + BATCH_OVERHEAD,
                 self.config.max_request_bytes
             ),
@@ -141,17 +141,23 @@ impl<'a> Output<'a> {
 
     /// Chooses the record's topic and partition. Returns None if `prepare` must run first.
     #[inline]
-    pub fn place(&mut self, record: &Record, encoded: &Encoded) -> Option<(usize, i32)> {
+    pub fn place(
+        &mut self,
+        record: &Record,
+        encoded: &Encoded,
+        row_hash: Option<u32>,
+    ) -> Option<(usize, i32)> {
         let is_last = |topic: &Topic| Arc::ptr_eq(&topic.name, &record.topic) || topic.name == record.topic;
         if !self.topics.get(self.last_topic).is_some_and(is_last) {
             self.last_topic = *self.topic_numbers.get(&record.topic)?;
         }
         let topic = &mut self.topics[self.last_topic];
+        let row_hash = row_hash.map(u32::to_be_bytes);
+        let key = encoded.key.as_deref().or(row_hash.as_ref().map(|bytes| &bytes[..]));
         if topic.uncompared.is_some() {
-            topic.compare(self.run, encoded.key.is_some() && record.partition.is_none());
+            topic.compare(self.run, key.is_some() && record.partition.is_none());
         }
-        let partition =
-            record.partition.unwrap_or_else(|| topic.choose_partition(encoded.key.as_deref(), &self.config));
+        let partition = record.partition.unwrap_or_else(|| topic.choose_partition(key, &self.config));
         (partition < topic.partitions).then_some((self.last_topic, partition))
     }
 
@@ -386,8 +392,9 @@ impl<'a> Output<'a> {
                 ..Default::default()
             });
             let error = format!(
-                "Could not write to the topic '{}': {error}",
-                record.topic.as_deref().unwrap_or_default()
+                "Could not write to the topic '{}': {error}{}",
+                record.topic.as_deref().unwrap_or_default(),
+                crate::topics::record_advice(error)
             );
             tolerance.give_up(&produce_failure(error), record, may_skip)
         };

@@ -169,3 +169,13 @@ async fn an_open_transaction_shows_as_a_retry() {
     worker.stop_task(&task("stalling")).await;
     until(async || stored("stalled") == texts(0..3) && cause().is_none()).await;
 }
+
+#[tokio::test]
+async fn a_pattern_finds_a_new_topic_long_before_the_metadata_expires() {
+    write("pattern-old", &texts(0..1)).await;
+    let worker = TestWorker::start("pattern", "");
+    worker.run("pattern", "connector.class=Collector\ntopics.regex=pattern-(old|new)");
+    until(async || stored("pattern") == texts(0..1)).await;
+    write("pattern-new", &texts(1..2)).await;
+    until(async || stored("pattern") == texts(0..2)).await;
+}

@@ -218,3 +218,16 @@ async fn a_task_that_hangs_holds_up_no_other_and_writes_nothing_after_its_stop()
     assert_eq!((worker.numbers(&config).await, values("hanging").await), (vec![2], texts(0..2)));
     assert_eq!(worker.statuses("hanging").pop().unwrap().state, State::Unassigned);
 }
+
+#[tokio::test]
+async fn a_record_above_the_topics_limit_names_the_limit() {
+    for (name, more) in [("oversized", ""), ("oversized-once", "exactly.once.source.support=enabled")] {
+        let worker = TestWorker::start(name, more);
+        probe(name).give(1);
+        let creation = ["partitions=1", "replication.factor=1", "max.message.bytes=1000"];
+        let creation = creation.map(|key| format!("topic.creation.default.{key}")).join("\n");
+        worker.run(name, &format!("connector.class=Numbers\ntopic={name}\nlarge=0\n{creation}"));
+        let trace = worker.until_failed(name, 1).await;
+        assert!(trace.contains(". Raise the topic's max.message.bytes"), "{trace}");
+    }
+}
