@@ -26,6 +26,7 @@ pub struct Entry<'a> {
 
 struct File {
     name: String,
+    suffix: String,
     schema: Option<Schema>,
     writer: Box<dyn Writer>,
 }
@@ -42,6 +43,7 @@ struct Group {
 pub struct Batch {
     groups: BTreeMap<String, Group>,
     disk: Disk,
+    real_types: Option<RealTypes>,
     pub first_offset: i64,
     first_ms: i64,
     newest_ms: i64,
@@ -53,7 +55,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    pub fn new(plan: &Plan, first: &Entry, now_ms: i64) -> Result<Batch> {
+    pub fn new(plan: &Plan, first: &Entry, real_types: Option<RealTypes>, now_ms: i64) -> Result<Batch> {
         let scheduled = plan.rotation.schedule.as_ref().map(|schedule| schedule.next(now_ms)).transpose()?;
         let span = plan.rotation.span_ms.filter(|_| matches!(plan.clock, Clock::Wall));
         let ages = span.into_iter().chain(plan.rotation.age_ms_max);
@@ -61,6 +63,7 @@ impl Batch {
         Ok(Batch {
             groups: BTreeMap::new(),
             disk: Disk::default(),
+            real_types,
             first_offset: first.offset,
             first_ms: first.time_ms,
             newest_ms: first.time_ms,
@@ -87,9 +90,13 @@ impl Batch {
         }
         match self.groups.get(entry.place) {
             Some(group) => {
-                // The folder for tombstones can also be a partitioner's, and a tombstone has one file less.
-                let schemas = group.files.iter().map(|file| &file.schema);
-                schemas.ne(entry.rows.iter().map(|row| &row.schema))
+                // Tombstones and records without a key have one file less, and can share a folder with others.
+                let own = group.files.iter().map(|file| (&file.suffix, &file.schema));
+                own.ne(entry
+                    .outputs
+                    .iter()
+                    .zip(entry.rows)
+                    .map(|(output, row)| (&output.suffix, &row.schema)))
             }
             None => {
                 let is_later = entry.names.has_time() && entry.time_ms > self.newest_ms;
@@ -109,11 +116,11 @@ impl Batch {
     }
 
     /// Writes the record to all of its files or to none. Without an offset in the name, it replaces the file's record.
-    pub fn add(&mut self, entry: &Entry, target: &Target, has_real_types: bool) -> Result<()> {
+    pub fn add(&mut self, entry: &Entry, target: &Target) -> Result<()> {
         let (bytes, records) = match self.groups.get_mut(entry.place).filter(|_| entry.names.has_offset()) {
             Some(group) => (group.add(entry)?, group.records),
             None => {
-                let mut group = Group::new(entry, &self.disk, target, has_real_types)?;
+                let mut group = Group::new(entry, &self.disk, target, self.real_types)?;
                 let bytes = group.add(entry)?;
                 self.groups.insert(entry.place.to_owned(), group);
                 (bytes, 1)
@@ -153,14 +160,14 @@ impl Batch {
 }
 
 impl Group {
-    fn new(entry: &Entry, disk: &Disk, target: &Target, has_real_types: bool) -> Result<Group> {
+    fn new(entry: &Entry, disk: &Disk, target: &Target, real_types: Option<RealTypes>) -> Result<Group> {
         let stem = entry.names.stem(entry.place, entry.offset);
-        let real_types = has_real_types.then(|| RealTypes(target.health.accepted_losses()));
         let file = |(output, row): (&Output, &Cow<Data>)| {
             let name = format!("{stem}{}", output.suffix);
             target.check_name(&name)?;
             Ok(File {
                 name,
+                suffix: output.suffix.clone(),
                 schema: row.schema.clone(),
                 writer: output.format.open(row.schema.as_ref(), disk, real_types)?,
             })

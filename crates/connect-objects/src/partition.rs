@@ -4,14 +4,16 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use connect_api::{Error, ErrorKind, Names, Result, SinkContext, SinkRecord, TopicPartition};
+use connect_api::{Error, ErrorKind, Names, Result, SinkContext, SinkRecord, TopicPartition, refusal};
 
 use crate::batch::{Batch, Entry};
 use crate::evolution::Evolution;
+use crate::format::RealTypes;
 use crate::ledger::{Ledger, Target};
 use crate::losses;
 use crate::marker::Progress;
 use crate::plan::{Nulls, Plan};
+use crate::view::View;
 
 /// A replay that takes longer to reach the marker gets a warning.
 const SKIPPING_MS_MAX: i64 = 60_000;
@@ -197,7 +199,10 @@ impl Partition {
         }
         // The worker fails the task after this `put`. The marker must not pass the record until then.
         (self.awaited, self.is_halted) = (Some(record.origin.offset), true);
-        shared.context.report(record, error)
+        let origin = &record.origin;
+        shared.context.report(record, error).map_err(|error| {
+            error.context(format_args!("The record at offset {} of {}", origin.offset, origin.partition))
+        })
     }
 
     fn write(&mut self, shared: &Shared, record: &SinkRecord, now_ms: i64) -> Result<()> {
@@ -206,9 +211,10 @@ impl Partition {
         let health = shared.context.health();
         let (names, outputs) = match &plan.nulls {
             Nulls::Fail if is_null => {
-                return Err(Error::data(
-                    "Null valued records are not writeable with current behavior.on.null.values 'fail'. \
-                     Set it to ignore to skip tombstones, or to write to keep them.",
+                return Err(refusal(
+                    "The record is a tombstone, and the files would not show what it deletes",
+                    "set behavior.on.null.values=write and store.kafka.keys=true",
+                    "behavior.on.null.values=ignore",
                 ));
             }
             Nulls::Report if is_null && shared.skips_bad_records => {
@@ -218,6 +224,16 @@ impl Partition {
             Nulls::Apart(names) if is_null => (names, &plan.outputs[1..]),
             _ => (&plan.names, &plan.outputs[..]),
         };
+        // A truncate event has no key, nor has a row of a table without one.
+        let outputs = match outputs {
+            [others @ .., last] if matches!(last.view, View::Key) && record.record.key.value.is_null() => {
+                others
+            }
+            all => all,
+        };
+        if outputs.is_empty() {
+            return Ok(());
+        }
         let needs_time = names.has_time() || plan.rotation.span_ms.is_some();
         let time_ms = match &self.batch {
             _ if !needs_time => now_ms,
@@ -234,19 +250,50 @@ impl Partition {
         let entry =
             Entry { place: &place, names, outputs, rows: &rows, offset: record.origin.offset, time_ms };
         losses::check_separators(&entry, health)?;
-        if self.batch.as_ref().is_some_and(|batch| batch.ends_before(plan, &entry)) {
+        let real_types = (plan.real_types == Some(true)).then(|| RealTypes::new(health.accepted_losses()));
+        match (self.add(shared, &entry, record, real_types, now_ms), real_types) {
+            (Err(error), Some(types))
+                if error.kind() == ErrorKind::Data && rows.iter().any(|row| types.needs_text(&row.value)) =>
+            {
+                self.batch.take_if(|batch| batch.is_empty());
+                self.close_files()?;
+                self.add(shared, &entry, record, Some(types.with_text_decimals()), now_ms)?;
+                health.note(format_args!(
+                    "A number in {} does not fit DECIMAL(38,20), so its files have their numbers without a scale as text.",
+                    record.origin.partition.topic
+                ));
+            }
+            (outcome, _) => outcome?,
+        }
+        self.place = place;
+        Ok(())
+    }
+
+    /// `real_types` applies if the record starts a batch.
+    fn add(
+        &mut self,
+        shared: &Shared,
+        entry: &Entry,
+        record: &SinkRecord,
+        real_types: Option<RealTypes>,
+        now_ms: i64,
+    ) -> Result<()> {
+        if self.batch.as_ref().is_some_and(|batch| batch.ends_before(&shared.plan, entry)) {
             self.close_files()?;
         }
         let batch = match &mut self.batch {
             Some(batch) => batch,
-            none => none.insert(Batch::new(plan, &entry, now_ms)?),
+            none => none.insert(Batch::new(&shared.plan, entry, real_types, now_ms)?),
         };
-        if batch.starts_file(&entry) {
-            losses::check_new_file(&entry, record, &mut shared.file_owners.borrow_mut(), health)?;
+        if batch.starts_file(entry) {
+            losses::check_new_file(
+                entry,
+                record,
+                &mut shared.file_owners.borrow_mut(),
+                shared.context.health(),
+            )?;
         }
-        batch.add(&entry, &shared.target, shared.plan.real_types == Some(true))?;
-        self.place = place;
-        Ok(())
+        batch.add(entry, &shared.target)
     }
 
     pub fn close_files_if_due(&mut self, now_ms: i64) -> Result<()> {

@@ -12,7 +12,7 @@ use crate::view::View;
 pub struct Plan {
     pub names: Template,
     pub clock: Clock,
-    /// A record goes into one file for each output. The first has the values.
+    /// A record goes into one file for each output. The first has the values, and that of the keys is last.
     pub outputs: Vec<Output>,
     pub nulls: Nulls,
     pub compatibility: Compatibility,

@@ -6,8 +6,8 @@ use std::marker::PhantomData;
 use std::time::Duration;
 
 use connect_api::{
-    Config, ConfigError, Error, Result, SinkContext, SinkOffsetChanges, SinkOffsets, SinkRecord, SinkTask,
-    TopicPartition,
+    Config, ConfigError, Error, ErrorKind, Result, SinkContext, SinkOffsetChanges, SinkOffsets, SinkRecord,
+    SinkTask, TopicPartition,
 };
 use tokio::task::{JoinSet, spawn_blocking};
 
@@ -118,7 +118,14 @@ impl Sink {
             let partition = self.partitions.get_mut(id);
             let partition = partition.ok_or_else(|| Error::failed(format_args!("{id} is not open.")))?;
             partition.close_files_if_due(now_ms)?;
-            run.iter().try_for_each(|record| partition.put(&self.shared, record, now_ms))?;
+            if let Err(error) = run.iter().try_for_each(|record| partition.put(&self.shared, record, now_ms))
+            {
+                // The files before a bad record are complete.
+                if error.kind() == ErrorKind::Data {
+                    self.commit().await?;
+                }
+                return Err(error);
+            }
         }
         self.limit_memory()?;
         self.commit().await

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::sync::LazyLock;
 
 use connect_api::{
-    Data, Error, Header, Health, Result, Schema, SchemaBuilder, SinkRecord, Struct, Type, Value, values,
+    Data, Header, Health, Result, Schema, SchemaBuilder, SinkRecord, Struct, Type, Value, values,
 };
 
 use crate::aiven::Envelope;
@@ -30,9 +30,6 @@ impl View {
     pub fn of<'a>(&self, record: &'a SinkRecord, value: &'a Data, health: &Health) -> Result<Cow<'a, Data>> {
         Ok(match self {
             View::Value => Cow::Borrowed(value),
-            View::Key if record.record.key.value.is_null() => {
-                return Err(Error::data("Key cannot be null for a record if store.kafka.keys is true."));
-            }
             View::Key => Cow::Borrowed(&record.record.key),
             View::Headers => {
                 let pair = |header: &Header| {

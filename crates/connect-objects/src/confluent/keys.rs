@@ -112,7 +112,7 @@ fn records() -> Vec<Key> {
         choice(
             "behavior.on.null.values",
             &["fail", "ignore", "write"],
-            "For a record without a value. `write` needs `store.kafka.keys`.",
+            "For a record without a value. Unset, one among change events is skipped. `write` needs `store.kafka.keys`.",
         ),
         switch(
             "report.null.values.to.dlq",
@@ -124,7 +124,11 @@ fn records() -> Vec<Key> {
             "tombstone",
             "The directory for the keys of records without a value.",
         ),
-        switch("store.kafka.keys", false, "Writes the keys to a second file, `.keys.avro`."),
+        switch(
+            "store.kafka.keys",
+            false,
+            "Writes the keys to a second file, `.keys.avro`. Records without a key get their own files, which have no such twin.",
+        ),
         switch("store.kafka.headers", false, "Writes the headers to a third file, `.headers.avro`."),
     ]
 }

@@ -17,11 +17,11 @@ const QUIET_FILE_AGE_MS: i64 = 3_600_000;
 
 pub fn read(config: &Config) -> Result<Plan> {
     let mut outputs = vec![output(config, "format.class", View::Value)?];
-    if config.boolean("store.kafka.keys") {
-        outputs.push(output(config, "keys.format.class", View::Key)?);
-    }
     if config.boolean("store.kafka.headers") {
         outputs.push(output(config, "headers.format.class", View::Headers)?);
+    }
+    if config.boolean("store.kafka.keys") {
+        outputs.push(output(config, "keys.format.class", View::Key)?);
     }
     let compatibility = match &*chosen(config, "schema.compatibility") {
         "none" => Compatibility::None,

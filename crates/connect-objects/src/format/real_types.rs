@@ -25,10 +25,12 @@ pub enum RealType {
     Timestamp { unit_nanos: i64, is_utc: bool },
     /// Its values are decimals that fit [`VARIABLE_DECIMAL`].
     Decimal,
+    /// Its values are decimals of any size, as text.
+    DecimalText,
 }
 
 impl RealType {
-    pub fn of(schema: &Schema) -> Option<RealType> {
+    fn of(schema: &Schema) -> Option<RealType> {
         let name = schema.name()?;
         Some(match (name.strip_prefix("io.debezium.")?, schema.kind()) {
             ("time.Date", Type::Int32) | ("time.IsoDate", Type::String) => RealType::Date,
@@ -45,9 +47,52 @@ impl RealType {
 
 /// Converts values to their real types, with the losses that the connector accepts.
 #[derive(Clone, Copy)]
-pub struct RealTypes(pub AcceptedLosses);
+pub struct RealTypes {
+    accepted: AcceptedLosses,
+    has_text_decimals: bool,
+}
 
 impl RealTypes {
+    pub fn new(accepted: AcceptedLosses) -> RealTypes {
+        RealTypes { accepted, has_text_decimals: false }
+    }
+
+    /// A wider decimal would not do: Spark refuses it, and DuckDB reads it as a double.
+    pub fn with_text_decimals(self) -> RealTypes {
+        RealTypes { has_text_decimals: true, ..self }
+    }
+
+    pub fn of(self, schema: &Schema) -> Option<RealType> {
+        match RealType::of(schema)? {
+            RealType::Decimal if self.has_text_decimals => Some(RealType::DecimalText),
+            kind => Some(kind),
+        }
+    }
+
+    /// Whether the value has a decimal that does not fit [`VARIABLE_DECIMAL`].
+    pub fn needs_text(self, value: &Value) -> bool {
+        match value {
+            Value::Struct(parts) if RealType::of(parts.schema()) == Some(RealType::Decimal) => {
+                variable_decimal(value).is_some_and(|decimal| self.fitted(&decimal).is_none())
+            }
+            Value::Struct(row) => row.values().iter().any(|value| self.needs_text(value)),
+            Value::Array(items) => items.iter().any(|item| self.needs_text(item)),
+            Value::Map(map) => map.iter().any(|(key, value)| self.needs_text(key) || self.needs_text(value)),
+            _ => false,
+        }
+    }
+
+    fn fitted(self, decimal: &Decimal) -> Option<Decimal> {
+        let exact = decimal.to_big();
+        let rounded = exact.round(VARIABLE_DECIMAL.scale.into());
+        let scaled = rounded.with_scale(VARIABLE_DECIMAL.scale.into());
+        let is_changed = rounded != exact && !self.accepted.contains(Loss::Rounding);
+        if is_changed || scaled.digits() > VARIABLE_DECIMAL.precision as u64 {
+            return None;
+        }
+        Decimal::new(scaled.into_bigint_and_exponent().0, VARIABLE_DECIMAL.scale).ok()
+    }
+
     /// `value` is not null, and `kind` is the real type of its schema.
     pub fn convert(self, kind: RealType, field: &str, schema: &Schema, value: &Value) -> Result<Value> {
         let misfit = || {
@@ -62,20 +107,14 @@ impl RealTypes {
             if is_exact {
                 Ok(())
             } else {
-                self.0.check(Loss::Rounding, what, format_args!("set {REAL_TYPES}=false"))
+                self.accepted.check(Loss::Rounding, what, format_args!("set {REAL_TYPES}=false"))
             }
         };
         Ok(match (kind, value) {
             (RealType::Decimal, _) => {
-                let exact = variable_decimal(value).ok_or_else(misfit)?.to_big();
-                let rounded = exact.round(VARIABLE_DECIMAL.scale.into());
-                check_exact(rounded == exact)?;
-                let scaled = rounded.with_scale(VARIABLE_DECIMAL.scale.into());
-                if scaled.digits() > VARIABLE_DECIMAL.precision as u64 {
-                    return Err(misfit());
-                }
-                Decimal::new(scaled.into_bigint_and_exponent().0, VARIABLE_DECIMAL.scale)?.into()
+                variable_decimal(value).and_then(|decimal| self.fitted(&decimal)).ok_or_else(misfit)?.into()
             }
+            (RealType::DecimalText, _) => variable_decimal(value).ok_or_else(misfit)?.to_string().into(),
             (RealType::Date, Value::String(text)) => match &**text {
                 "infinity" => i32::MAX.into(),
                 "-infinity" => (-i32::MAX).into(),

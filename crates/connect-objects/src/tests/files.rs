@@ -183,6 +183,19 @@ fn a_record_is_in_all_of_its_files_or_in_none() {
 }
 
 #[test]
+fn a_record_without_a_key_has_no_file_of_keys() {
+    let log = [record("a", 0).with_key("1"), record("truncate", 0), record(Data::NULL, 0), record("b", 0)];
+    let keys = "flush.size=2 store.kafka.keys=true keys.format.class=ByteArrayFormat behavior.on.null.values=write \
+                filename.offset.zero.pad.width=0";
+    let expected = [
+        ("partition=0/t+0+0.json", "\"a\"\n"),
+        ("partition=0/t+0+0.keys.bin", "1\n"),
+        ("partition=0/t+0+1.json", "\"truncate\"\n\"b\"\n"),
+    ];
+    assert_eq!(written(keys, &log), (expected.map(|(name, text)| (name.into(), text.into())).into(), vec![]));
+}
+
+#[test]
 fn tombstones_and_values_can_have_one_folder() {
     let value = record(object(&[("op", "d".into())]), 0);
     let log =

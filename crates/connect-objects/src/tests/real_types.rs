@@ -4,7 +4,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use connect_api::testing::{properties, run};
+use connect_api::testing::{SinkTest, properties, run};
 use connect_api::{
     AcceptedLosses, Bytes, ClusterView, Data, Decimal, Loss, Metrics, Result, SchemaBuilder, SinkConnector,
     SinkContext, SinkOffsets, Struct, TopicPartition, Type, Value,
@@ -35,16 +35,46 @@ fn numeric(digits: &str) -> Data {
 fn read_back(data: &Data, accepted: AcceptedLosses) -> Result<String> {
     let format =
         Format::Parquet(ParquetFormat { codec: Compression::None, column: "a", wraps_structs: true });
-    let mut writer = format.open(data.schema.as_ref(), &Disk::default(), Some(RealTypes(accepted)))?;
+    let mut writer = format.open(data.schema.as_ref(), &Disk::default(), Some(RealTypes::new(accepted)))?;
     writer.push(data)?;
     let mut bytes = Vec::new();
     writer.finish()?.write_to(&mut bytes)?;
-    let reader = SerializedFileReader::new(Bytes::from(bytes)).unwrap();
-    let row = reader.get_row_iter(None).unwrap().next().unwrap().unwrap();
-    Ok(match row.get_column_iter().next().unwrap().1 {
+    Ok(first_column(bytes).remove(0))
+}
+
+fn first_column(file: Vec<u8>) -> Vec<String> {
+    let reader = SerializedFileReader::new(Bytes::from(file)).unwrap();
+    let rows = reader.get_row_iter(None).unwrap().map(Result::unwrap);
+    let texts = rows.map(|row| match row.get_column_iter().next().unwrap().1 {
         decimal @ Field::Decimal(_) => decimal.to_string(),
         other => format!("{other:?}"),
-    })
+    });
+    texts.collect()
+}
+
+#[test]
+fn a_number_beyond_the_decimal_type_starts_a_file_with_text() {
+    let folder = tempfile::tempdir().unwrap();
+    let url = format!("file://{}", folder.path().display());
+    let row = |digits| {
+        let Data { schema, value } = numeric(digits);
+        let schema = SchemaBuilder::structure().field("n", schema.unwrap()).build();
+        super::record(Struct::from_values(schema, vec![value]), 0)
+    };
+    run(async {
+        let keys = [("store.url", &*url), ("format.class", "ParquetFormat"), ("flush.size", "3")];
+        let mut sink = SinkTest::start::<FolderSink>(&keys).await.unwrap();
+        sink.put(["1.5", "0.0033333333333333333333", "1000000000000000000", "2"].map(row)).await.unwrap();
+    });
+    let file = |offset: i64| {
+        let name = format!("topics/t/partition=0/t+0+{offset:010}.snappy.parquet");
+        first_column(std::fs::read(folder.path().join(name)).unwrap())
+    };
+    assert_eq!(file(0), ["1.50000000000000000000"]);
+    assert_eq!(
+        file(1),
+        [r#"Str("0.0033333333333333333333")"#, r#"Str("1000000000000000000")"#, r#"Str("2")"#]
+    );
 }
 
 #[test]

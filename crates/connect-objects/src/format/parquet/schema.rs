@@ -67,7 +67,7 @@ impl Translator {
         check_logical_type(name, schema)?;
         let repetition = if is_optional { Repetition::OPTIONAL } else { Repetition::REQUIRED };
         let (first, mut children) = (self.columns, Vec::new());
-        let real_type = RealType::of(schema).zip(self.real_types);
+        let real_type = self.real_types.and_then(|types| Some((types.of(schema)?, types)));
         let real = real_type.map(|(kind, _)| kind);
         let decimal = match (real, schema.logical()) {
             (Some(RealType::Decimal), _) => Some(VARIABLE_DECIMAL),
@@ -148,6 +148,7 @@ fn leaf(
         (Some(RealType::Decimal), _) | (_, Some(Logical::Decimal)) => {
             decimal.map(|decimal| LogicalType::decimal(decimal.scale, decimal.precision))
         }
+        (Some(RealType::DecimalText), _) => Some(LogicalType::String),
         (Some(RealType::Date), _) | (_, Some(Logical::Date)) => Some(LogicalType::Date),
         (Some(RealType::Timestamp { unit_nanos, is_utc }), _) => {
             let unit = match unit_nanos {
