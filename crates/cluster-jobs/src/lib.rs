@@ -4,6 +4,7 @@
 //! balancer's state, and the controller does the work. For a cluster without a balancer, a [`Mover`] does it.
 //! The public modules hold the rules of the other jobs that both do.
 
+pub mod access_rules;
 mod cancellation;
 pub mod clients;
 mod error;

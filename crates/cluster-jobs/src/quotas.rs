@@ -19,6 +19,9 @@ pub async fn alter(
     limits: Vec<(&str, Option<f64>)>,
     validate_only: bool,
 ) -> Result<(), Error> {
+    if limits.iter().any(|(_, limit)| limit.is_some()) {
+        crate::access_rules::check_quota(&entity)?;
+    }
     let mut entry = EntryData::default();
     for (kind, name) in entity {
         entry.entity.push(EntityData { entity_type: kind.into(), entity_name: name.map(Into::into) });

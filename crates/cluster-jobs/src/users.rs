@@ -122,11 +122,15 @@ pub enum UsedByNodes {
 }
 
 pub async fn used_by_nodes(admin: &Admin, user: &str) -> UsedByNodes {
-    let node = match admin.brokers().await.as_deref() {
+    used_by(&configs_of_any_node(admin).await, user)
+}
+
+/// Empty if the caller may not read them.
+pub(crate) async fn configs_of_any_node(admin: &Admin) -> Properties {
+    match admin.brokers().await.as_deref() {
         Ok([id, ..]) => node_configs(admin, *id).await.unwrap_or_default(),
         _ => Properties::new(),
-    };
-    used_by(&node, user)
+    }
 }
 
 /// The configs of a broker that are not secret.

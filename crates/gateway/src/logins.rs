@@ -50,7 +50,8 @@ pub struct Login {
     pub connect: Option<TargetConnect>,
     grant: Option<Weak<Grant>>,
     used: Mutex<Instant>,
-    accepted: Mutex<Instant>,
+    /// `None` while the credentials must be tried again.
+    accepted: Mutex<Option<Instant>>,
 }
 
 impl Login {
@@ -61,12 +62,15 @@ impl Login {
             grant.access_token().await?;
         }
         let now = Instant::now();
-        if self.target.needs_login() && now >= *lock(&self.accepted) + self.target.trust_time {
+        let trusted_from = *lock(&self.target.trusted_from);
+        let is_trusted =
+            lock(&self.accepted).is_some_and(|at| at >= trusted_from && now < at + self.target.trust_time);
+        if self.target.needs_login() && !is_trusted {
             match &grant {
                 Some(grant) => drop(connect_with_grant(grant, || self.own_connections()).await?),
                 None => drop(self.own_connections().any().await.map_err(failure)?),
             }
-            *lock(&self.accepted) = now;
+            *lock(&self.accepted) = Some(now);
         }
         *lock(&self.used) = now;
         Ok(())
@@ -113,6 +117,14 @@ impl Logins {
         }
     }
 
+    /// Like `get`, but asks the cluster in any case, so that an old password opens no new session.
+    pub async fn verify(&self, target: &Arc<Target>, proof: &Proof) -> Result<Arc<Login>, ApiError> {
+        if let Some(login) = lock(&self.known).get(&key(target, Some(proof))) {
+            *lock(&login.accepted) = None;
+        }
+        self.get(target, Some(proof)).await
+    }
+
     fn add<'a>(
         &'a self,
         key: Key,
@@ -149,7 +161,7 @@ impl Logins {
                 connect: target.connect.as_ref().map(|connect| connect.of_caller(credentials)),
                 grant,
                 used: Mutex::new(Instant::now()),
-                accepted: Mutex::new(Instant::now()),
+                accepted: Mutex::new(Some(Instant::now())),
             });
             known.insert(key, Arc::clone(&login));
             tokio::spawn(boxed(drop_when_idle(Arc::clone(&self.known), Arc::downgrade(&login))));

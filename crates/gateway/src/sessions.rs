@@ -203,7 +203,7 @@ async fn login(State(gateway): State<Arc<Gateway>>, request: Request) -> Result<
         (BTreeMap::new(), ApiError::bad_request("No such cluster requires authentication."));
     for target in gateway.targets().iter().filter(|target| target.needs_login()) {
         if given.cluster.as_ref().is_none_or(|name| *name == target.name) {
-            match gateway.logins.get(target, Some(&proof)).await {
+            match gateway.logins.verify(target, &proof).await {
                 Ok(_) => drop(accepted.insert(target.name.clone(), proof.clone())),
                 Err(error) => failure = error,
             }

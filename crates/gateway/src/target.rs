@@ -1,9 +1,10 @@
 //! A cluster that the gateway serves, and how the gateway connects to it.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use client::{Cluster, ClusterOptions, Error, Properties};
+use tokio::time::Instant;
 
 use crate::shared::Shared;
 use crate::{ApiError, RestClients, SingleSignOn, TargetConnect, TargetRegistry};
@@ -18,6 +19,8 @@ const PASSWORD_MECHANISMS: [&str; 3] = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN
 /// A page should say that a broker does not answer before its reader gives up.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+/// How long the brokers may take to learn of a new password.
+const SPREADING_TIME: Duration = Duration::from_secs(2);
 
 pub struct Target {
     pub name: String,
@@ -44,6 +47,8 @@ pub struct Target {
     /// Known after the first connection.
     pub(crate) cluster_id: OnceLock<String>,
     pub(crate) shared: Shared,
+    /// Credentials that the cluster has accepted before this time are tried again.
+    pub(crate) trusted_from: Mutex<Instant>,
 }
 
 impl Target {
@@ -88,7 +93,13 @@ impl Target {
             mechanisms,
             cluster_id,
             shared,
+            trusted_from: Mutex::new(Instant::now()),
         })
+    }
+
+    /// Makes each caller prove their credentials again, after a password has changed or a user has been deleted.
+    pub fn recheck_logins(&self) {
+        *crate::lock(&self.trusted_from) = Instant::now() + SPREADING_TIME;
     }
 
     /// Whether each caller brings a password or a token.

@@ -101,7 +101,9 @@ fn print_users(users: &Users, as_json: bool) {
 async fn add(admin: &Admin, user: &str, mechanisms: &[i8], iterations: Option<i32>) -> Result<(), ToolExit> {
     // Ask the cluster first, so that a missing permission shows before the password is typed.
     let before = users::credentials(admin, user).await?;
-    if !before.is_empty() {
+    if before.is_empty() {
+        cluster_jobs::access_rules::check_user(user)?;
+    } else {
         warn_if_of_nodes(admin, user).await;
     }
     let password = prompts::new_password(user)?;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use client::{Acl, AclFilter, Admin, ErrorCode};
 use gateway::{Access, ApiError, Params};
-use serde::Serialize;
-use utoipa::ToSchema;
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoParams, ToSchema};
 
 use crate::list::{Answer, List, ListQuery};
 
@@ -20,6 +20,13 @@ pub struct AclRow {
     pub host: String,
 }
 crate::columns!(AclRow: principal, permission, operations, resource_type, pattern_type, resource_name, host);
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+pub struct PrincipalFilter {
+    /// Keeps the rules of exactly this principal, such as `User:ann`.
+    principal: Option<String>,
+}
 
 /// All rules, sorted by principal. `None` if the cluster has no authorizer.
 pub async fn acls(admin: &Admin) -> Result<Option<Vec<AclRow>>, ApiError> {
@@ -48,9 +55,15 @@ pub async fn acls(admin: &Admin) -> Result<Option<Vec<AclRow>>, ApiError> {
 
 /// Lists who may do what. `has_authorizer` is false if the cluster allows everything to everyone.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/acls",
-    params(("cluster_id" = String, Path), ListQuery), responses((status = 200, body = List<AclRow>)))]
-pub async fn list_acls(access: Access, Params(query): Params<ListQuery>) -> Result<Answer<AclRow>, ApiError> {
+    params(("cluster_id" = String, Path), ListQuery, PrincipalFilter), responses((status = 200, body = List<AclRow>)))]
+pub async fn list_acls(
+    access: Access,
+    Params(query): Params<ListQuery>,
+    Params(filter): Params<PrincipalFilter>,
+) -> Result<Answer<AclRow>, ApiError> {
     let rows = acls(&access.admin()).await?;
     let has_authorizer = rows.is_some();
-    Ok(query.answer("acls", rows.unwrap_or_default())?.with("has_authorizer", has_authorizer))
+    let mut rows = rows.unwrap_or_default();
+    rows.retain(|row| filter.principal.as_ref().is_none_or(|principal| row.principal == *principal));
+    Ok(query.answer("acls", rows)?.with("has_authorizer", has_authorizer))
 }

@@ -81,6 +81,7 @@ pub async fn list_users(
     params(("cluster_id" = String, Path)), request_body = UserPassword, responses((status = 201)))]
 pub async fn create_user(access: Access, Body(user): Body<UserPassword>) -> Result<StatusCode, ApiError> {
     user.check()?;
+    cluster_jobs::access_rules::check_user(&user.name)?;
     let admin = access.admin();
     if !users::credentials(&admin, &user.name).await?.is_empty() {
         return Err(ApiError::new(
@@ -103,6 +104,7 @@ pub async fn change_password(access: Access, Body(user): Body<UserPassword>) -> 
     for mechanism in mechanisms(&admin, &user.name).await? {
         users::set_password(&admin, &user.name, mechanism, &user.password, None).await?;
     }
+    access.target().recheck_logins();
     Ok(StatusCode::NO_CONTENT)
 }
 
@@ -114,5 +116,6 @@ pub async fn delete_user(access: Access, Params(user): Params<NamedUser>) -> Res
     for mechanism in mechanisms(&admin, &user.name).await? {
         users::delete(&admin, &user.name, mechanism).await?;
     }
+    access.target().recheck_logins();
     Ok(StatusCode::NO_CONTENT)
 }

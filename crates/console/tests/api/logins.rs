@@ -70,6 +70,33 @@ fn the_cluster_decides_on_passwords_tokens_and_sessions() {
 }
 
 #[test]
+fn an_old_password_opens_nothing() {
+    let jaas = "org.apache.kafka.common.security.scram.ScramLoginModule required;";
+    let node = TestNode::secured(&[
+        ("sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-512"),
+        ("listener.name.plaintext.scram-sha-512.sasl.jaas.config", jaas),
+    ]);
+    let web = Web::serve(console::routes(), &node);
+    // The second console does not learn of the change, and its cache would trust the password for 45 s.
+    let other = Web::serve(console::routes(), &node);
+    let set_password = |method, password: &str| {
+        let body = json!({"name": "carl", "password": password}).to_string();
+        assert!(web.user("admin").send(method, "/api/clusters/test/users", body.as_bytes()).status < 300);
+        let login = json!({"username": "carl", "password": password});
+        Wait::LONG.until(|| match other.post("/api/login", &login).status {
+            204 => Ok(()),
+            status => Err(status),
+        });
+        login
+    };
+    let old = set_password("POST", "first");
+    let session = log_in(&web, old.clone());
+    set_password("PUT", "second");
+    assert_eq!(other.post("/api/login", &old).status, 401);
+    assert_eq!(session.get(TOPICS).status, 401);
+}
+
+#[test]
 fn each_cluster_has_its_own_login() {
     let (open, secured) = (TestNode::start(), TestNode::secured(&[]));
     let mut targets = vec![open.target(), secured.target()];

@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use axum::http::header::LOCATION;
 use axum::response::{IntoResponse, Response};
 use client::{Acl, AclFilter, AclOperation, AclPermission, PatternType, ResourcePattern, ResourceType};
+use cluster_jobs::access_rules::check_acls;
 use gateway::{ApiError, Body, Params, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -81,7 +82,7 @@ async fn search_acls(
 async fn create_acl(call: Call, Body(fields): Body<AclFields>) -> Result<Response, ApiError> {
     let acl = fields.rule()?;
     let location = format!("{}?{}", call.url, query(&acl));
-    call.access.admin().create_acls(&[acl]).await?;
+    create(&call, &[acl]).await?;
     Ok((StatusCode::CREATED, [(LOCATION, location)]).into_response())
 }
 
@@ -93,8 +94,14 @@ async fn create_acls(
     Body(batch): Body<CreateAclRequestDataList>,
 ) -> Result<StatusCode, ApiError> {
     let acls: Vec<Acl> = batch.data.into_iter().map(AclFields::rule).collect::<Result<_, _>>()?;
-    call.access.admin().create_acls(&acls).await?;
+    create(&call, &acls).await?;
     Ok(StatusCode::CREATED)
+}
+
+async fn create(call: &Call, acls: &[Acl]) -> Result<(), ApiError> {
+    let admin = call.access.admin();
+    check_acls(&admin, acls).await?;
+    Ok(admin.create_acls(acls).await?)
 }
 
 /// Deletes the rules that match the filter.

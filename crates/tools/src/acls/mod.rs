@@ -67,6 +67,10 @@ pub fn additions(parsed: &Parsed) -> Result<Rules, ToolExit> {
 }
 
 async fn add(admin: &Admin, rules: Rules) -> Result<(), ToolExit> {
+    // Kafka's tool stores whatever it is given.
+    if crate::short_forms::current().is_some() {
+        cluster_jobs::access_rules::check_acls(admin, rules.values().flatten()).await?;
+    }
     for (resource, wanted) in rules {
         let existing = admin.acls(&resource.clone().into()).await.map_err(refused)?;
         let (old, new): (Vec<Acl>, Vec<Acl>) = wanted.into_iter().partition(|acl| existing.contains(acl));

@@ -140,19 +140,7 @@ pub fn spelled(operation: AclOperation) -> String {
 }
 
 fn check_operations(resource_type: ResourceType, acls: &BTreeSet<Acl>) -> Result<(), ToolExit> {
-    use AclOperation::*;
-    let supported: &[AclOperation] = match resource_type {
-        ResourceType::Topic => {
-            &[All, Read, Write, Create, Delete, Alter, Describe, DescribeConfigs, AlterConfigs]
-        }
-        ResourceType::Group => &[All, Read, Delete, Describe, DescribeConfigs, AlterConfigs],
-        ResourceType::Cluster => {
-            &[All, Create, Alter, Describe, ClusterAction, DescribeConfigs, AlterConfigs, IdempotentWrite]
-        }
-        ResourceType::TransactionalId => &[All, Write, Describe, TwoPhaseCommit],
-        ResourceType::DelegationToken => &[All, Describe],
-        _ => &[All, CreateTokens, DescribeTokens],
-    };
+    let supported = cluster_jobs::access_rules::operations_on(resource_type);
     if acls.iter().all(|acl| supported.contains(&acl.operation)) {
         return Ok(());
     }

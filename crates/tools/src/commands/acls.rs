@@ -3,9 +3,10 @@
 use std::process::ExitCode;
 
 use client::{Acl, PatternType};
+use cluster_jobs::access_rules::check_acls;
 use serde_json::Value;
 
-use super::{TABLE, permissions, printable, prints_table};
+use super::{TABLE, permissions, prints_table};
 use crate::acls::{self, COMMAND_LINE as KAFKA, rules};
 use crate::connecting::block_on;
 use crate::options::{CommandLine, OptionDefinition, Parsed, flag, joined};
@@ -37,30 +38,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         return permissions::run(parsed);
     }
     acls::options::check(parsed)?;
-    if parsed.has("add") {
-        warn_of_wildcards(parsed)?;
-    }
     if !prints_table(parsed) || parsed.has("json") {
         return acls::carry_out(parsed);
     }
     if parsed.has("list") { list(parsed) } else { add(parsed) }
-}
-
-/// An ACL takes `orders*` literally, so a user who means a prefix would allow or deny nothing.
-fn warn_of_wildcards(parsed: &Parsed) -> Result<(), ToolExit> {
-    for resource in rules::resources(parsed)? {
-        if let Some((prefix, _)) = resource.name.split_once('*')
-            && resource.name != "*"
-        {
-            eprintln!(
-                "WARN The * in '{}' is no wildcard, and matches only itself. For all names that begin with '{}', \
-                 give that text with --resource-pattern-type prefixed.",
-                printable(&resource.name),
-                printable(prefix)
-            );
-        }
-    }
-    Ok(())
 }
 
 fn list(parsed: &Parsed) -> Result<(), ToolExit> {
@@ -90,6 +71,7 @@ fn add(parsed: &Parsed) -> Result<(), ToolExit> {
     let mut wanted = Vec::from_iter(acls::additions(parsed)?.into_values().flatten());
     block_on(async {
         let admin = admin::connect(parsed, "describeAcls").await?;
+        check_acls(&admin, &wanted).await?;
         let existing = acls::find(&admin, wanted.iter().map(|acl| acl.resource.clone()).collect()).await?;
         let old = wanted.extract_if(.., |acl| existing.contains(acl)).count();
         if !wanted.is_empty() {

@@ -75,7 +75,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
             say!("Set {} for {}.", limits_text(&limits), entity_text(&entity));
             Ok(())
         } else {
-            delete(&admin, &entity, &parsed.values("key")).await
+            delete(&admin, entity, parsed).await
         }
     })
 }
@@ -130,8 +130,13 @@ async fn list(admin: &Admin, filter: &Entity, as_json: bool) -> Result<(), ToolE
     Ok(())
 }
 
-async fn delete(admin: &Admin, entity: &Entity, keys: &[&str]) -> Result<(), ToolExit> {
+async fn delete(admin: &Admin, entity: Entity, parsed: &Parsed) -> Result<(), ToolExit> {
+    let keys = parsed.values("key");
     let mut all = read(admin).await?;
+    // Another tool may have stored a quota for the name `User:alice`, which must not cost alice hers.
+    let mut as_typed = entity.clone();
+    as_typed[0] = parsed.value("user")?.map(String::from);
+    let entity = if all.contains_key(&as_typed) { &as_typed } else { &entity };
     let no_quota = |key: &str, near_miss: String| {
         let entity = entity_text(entity);
         ToolExit::error(format!(

@@ -135,7 +135,14 @@ fn an_ordinary_user_gets_what_the_acls_allow() {
     );
     until(&user, &alice("acls mine"), "GROUP billing Read, Describe");
     user.expect(0, &alice("acls mine --json"), r#""billing""#);
-    user.expect(0, &admin("acls deny bob --topic 'ord*'"), "is no wildcard");
+    for (line, reason) in [
+        ("acls deny bob --topic 'ord*'", "is no wildcard"),
+        ("acls allow bob --topic orders --allow-host localhost --table", "Give an IP address"),
+        ("acls allow svc:billing --topic orders", "write User:svc:billing"),
+        ("quotas set --user '*' --config request_percentage=5", "the default quota"),
+    ] {
+        user.expect(1, &format!("{AS_ADMIN} barnabas {line}"), reason);
+    }
     let mine = user.expect(0, &alice("acls mine"), "TOPIC orders Read, Describe\n");
     assert!(mine.contains("You are User:alice.") && !mine.contains("secrets"), "{mine}");
     user.expect(0, &alice("acls mine --topic secrets"), "TOPIC secrets unknown");

@@ -79,6 +79,26 @@ fn a_user_sees_only_what_she_may_describe() {
 }
 
 #[test]
+fn access_has_only_rules_that_can_apply() {
+    let mut site = Site::of(TestNode::secured(&[]));
+    site.web = site.web.user("admin");
+    let quota =
+        |user: &str, limit: Value| json!({"entity": {"user": user}, "values": {"producer_byte_rate": limit}});
+    site.refuses("PATCH", "/quotas", quota("User:alice", json!(1024)), 400, "belongs here: alice");
+    site.ok("PATCH", "/quotas", quota("User:alice", Value::Null));
+    site.refuses(
+        "POST",
+        "/users",
+        json!({"name": "User:alice", "password": "x"}),
+        400,
+        "belongs here: alice",
+    );
+    let allow = |principal| Acl::allow(principal, AclOperation::Describe, ResourcePattern::cluster());
+    site.run(site.admin().create_acls(&["User:al", "User:alice"].map(allow))).unwrap();
+    site.until("/acls?principal=User:al", json!({"items": [{"principal": "User:al"}]}));
+}
+
+#[test]
 fn a_user_learns_her_permissions() {
     let mut site = Site::of(TestNode::secured(&[]));
     site.web = site.web.user("admin");
