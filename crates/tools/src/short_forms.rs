@@ -132,7 +132,7 @@ impl Form {
             }
             let mut call = self.expand(&line);
             if self.noun == "topics" {
-                convert_units(&mut call)?;
+                convert_units(&mut call, self.verb == "alter")?;
             }
             self.refuse_unused(&call)?;
             calls.push(call);
@@ -287,11 +287,14 @@ impl Form {
 }
 
 /// Replaces the durations and sizes in the values of `--config` by numbers.
-fn convert_units(arguments: &mut [String]) -> Result<(), String> {
+fn convert_units(arguments: &mut [String], has_records: bool) -> Result<(), String> {
     let mut is_config = false;
     for word in arguments {
         let config = if is_config { Some(word.as_str()) } else { word.strip_prefix("--config=") };
         if let Some(warning) = config.and_then(units::short_retention) {
+            if has_records {
+                return Err(format!("{warning} If you mean milliseconds, add the unit ms."));
+            }
             eprintln!("WARN {warning}");
         }
         if is_config {

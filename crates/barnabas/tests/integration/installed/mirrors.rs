@@ -26,7 +26,7 @@ fn a_topic_and_its_group_move_to_another_cluster_and_back() {
     user.run(0, r#"echo '{"partitions":[{"topic":"orders","partition":0,"offset":-1}]}' > all.json"#);
     let delete = format!("barnabas kafka-delete-records --offset-json-file all.json {at_b} || true");
     user.expect(0, &delete, "PolicyViolation");
-    for change in ["--partitions 2", "--config retention.ms=1", "--delete-config retention.ms"] {
+    for change in ["--partitions 2", "--config retention.ms=1ms", "--delete-config retention.ms"] {
         user.expect(
             1,
             &format!("barnabas topics alter orders {change} {at_b}"),
@@ -182,7 +182,7 @@ fn an_incomplete_copy_is_not_promoted() {
         !at_a("consume deleted --json").contains("gone") && !at_a("consume updated").contains("second")
     });
     at_b(0, "mirror alter m --config topic.properties.exclude=retention.ms");
-    at_b(0, "topics alter emptied --config retention.ms=1");
+    at_b(0, "topics alter emptied --config retention.ms=1ms");
     wait_until(|| !at_b(0, "consume emptied").contains("first"));
     at_b(0, "mirror alter m --delete-config topic.properties.exclude");
     at_b(0, "mirror resume m");

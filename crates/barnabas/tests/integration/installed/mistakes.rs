@@ -80,7 +80,7 @@ fn a_pattern_changes_only_the_topics_that_were_meant() {
     for words in [
         "topics delete 'orders-*'",
         "topics delete --topic 'e,orders-*'",
-        "topics alter 'orders-*' --config retention.ms=1",
+        "topics alter 'orders-*' --config retention.ms=1ms",
         "topics alter 'orders-*' --partitions 2",
         "topics alter 'orders-*' --replication-factor 1",
         &format!("mirror create m --source localhost:{} --topics 'orders-*'", node.port),
