@@ -59,11 +59,14 @@ pub struct BrokerStatus {
     /// Null if the broker is not registered.
     pub address: Option<String>,
     pub rack: Option<String>,
+    /// Whether it is registered and not fenced. Without a controller, a dead broker stays so.
     pub is_online: bool,
+    /// Whether it has answered. If not, the bytes of its load are unknown.
+    pub has_responded: bool,
     /// Whether most other brokers cannot reach it.
     pub is_unreachable: bool,
-    /// Whether the node votes in the quorum.
-    pub is_controller: bool,
+    /// Whether the node votes in the quorum. Null if no controller tells.
+    pub is_controller: Option<bool>,
     pub state: BrokerState,
     pub load: Load,
     /// The replicas that are not in sync.
@@ -191,8 +194,9 @@ impl Snapshot {
                 address: broker.address.clone(),
                 rack: broker.rack.clone(),
                 is_online: broker.is_online,
+                has_responded: broker.has_responded,
                 is_unreachable: self.state().has(Key::Unreachable(*id)),
-                is_controller: self.is_voter(*id),
+                is_controller: self.quorum.leader().is_some().then(|| self.is_voter(*id)),
                 state: self.state().intent(*id).into(),
                 load: Load::default(),
                 lagging_replicas: 0,

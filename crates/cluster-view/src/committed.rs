@@ -86,9 +86,19 @@ async fn of_share_groups(cluster: &Cluster, broker: i32, ids: Vec<Str>) -> Resul
                 Some(Committed { share_lag: known(one.lag), ..start })
             })
         });
-        let outcome = Error::check(group.error_code, group.error_message.as_ref());
+        let mut codes =
+            group.topics.iter().flat_map(|topic| &topic.partitions).map(|partition| partition.error_code);
+        // Without the partitions whose state cannot be read, the group would seem to have no lag in them.
+        let unread = codes.find(|code| lacks_coordinator(ErrorCode::from(*code))).unwrap_or(0);
+        let outcome =
+            Error::check(group.error_code, group.error_message.as_ref()).and(Error::check(unread, None));
         (group.group_id.clone(), outcome.map(|()| offsets.collect()))
     })))
+}
+
+fn lacks_coordinator(code: ErrorCode) -> bool {
+    use ErrorCode::{CoordinatorLoadInProgress, CoordinatorNotAvailable, NotCoordinator, RequestTimedOut};
+    matches!(code, CoordinatorLoadInProgress | CoordinatorNotAvailable | NotCoordinator | RequestTimedOut)
 }
 
 fn committed(topic: &Str, partition: i32, offset: i64) -> Option<Committed> {

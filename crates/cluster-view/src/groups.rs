@@ -86,38 +86,48 @@ pub struct Member {
     pub assignment: Vec<(Str, Vec<i32>)>,
 }
 
-/// The groups that the user may describe, sorted by id, and the brokers that did not answer.
-pub async fn list(cluster: &Cluster, brokers: &[i32]) -> (Vec<Listed>, Vec<i32>) {
+#[derive(Default)]
+pub struct Listing {
+    /// Sorted by id.
+    pub groups: Vec<Listed>,
+    /// The brokers that did not answer.
+    pub unreachable: Vec<i32>,
+    /// The brokers that answered with an error, as they do while a coordinator loads.
+    pub loading: Vec<i32>,
+}
+
+/// The groups that the user may describe.
+pub async fn list(cluster: &Cluster, brokers: &[i32]) -> Listing {
     list_with(cluster, brokers, &ListGroupsRequest::default()).await
 }
 
 /// The groups that have been empty for the retention time of offsets, sorted by id. Kafka has deleted such groups.
 pub async fn abandoned(cluster: &Cluster, brokers: &[i32]) -> Vec<Listed> {
     let states_filter = vec![client::protocol::extensions::status::ABANDONED_STATE.into()];
-    list_with(cluster, brokers, &ListGroupsRequest { states_filter, ..Default::default() }).await.0
+    list_with(cluster, brokers, &ListGroupsRequest { states_filter, ..Default::default() }).await.groups
 }
 
-async fn list_with(
-    cluster: &Cluster,
-    brokers: &[i32],
-    request: &ListGroupsRequest,
-) -> (Vec<Listed>, Vec<i32>) {
+async fn list_with(cluster: &Cluster, brokers: &[i32], request: &ListGroupsRequest) -> Listing {
     let responses = join_all(brokers.iter().map(|broker| ask(cluster, *broker, request))).await;
-    let (mut groups, mut unreachable) = (Vec::new(), Vec::new());
+    let mut listing = Listing::default();
     for (broker, response) in brokers.iter().zip(responses) {
-        match response {
-            Ok(response) => groups.extend(response.groups.iter().map(|one| Listed {
-                id: one.group_id.detached(),
-                kind: GroupKind::of_listed(one),
-                state: one.group_state.to_string(),
-                coordinator: *broker,
-            })),
-            Err(_) => unreachable.push(*broker),
+        let Ok(response) = response else {
+            listing.unreachable.push(*broker);
+            continue;
+        };
+        if ErrorCode::from(response.error_code).is_retriable() {
+            listing.loading.push(*broker);
         }
+        listing.groups.extend(response.groups.iter().map(|group| Listed {
+            id: group.group_id.detached(),
+            kind: GroupKind::of_listed(group),
+            state: group.group_state.to_string(),
+            coordinator: *broker,
+        }));
     }
-    groups.sort_by(|a, b| a.id.cmp(&b.id));
-    groups.dedup_by(|a, b| a.id == b.id);
-    (groups, unreachable)
+    listing.groups.sort_by(|a, b| a.id.cmp(&b.id));
+    listing.groups.dedup_by(|a, b| a.id == b.id);
+    listing
 }
 
 /// Describes one group, whose kind is not known yet. The error names the group.

@@ -12,7 +12,7 @@ use crate::groups::{GroupKind, Listed};
 use crate::offsets::{self, Offsets};
 use crate::requests::RETRY_BACKOFF;
 use crate::topics::{self, Topic};
-use crate::{BATCH_PARTITIONS, grouped, sum};
+use crate::{BATCH_PARTITIONS, complete_sum, grouped};
 
 /// The most groups in one request.
 pub const BATCH_GROUPS_MAX: usize = 100;
@@ -46,6 +46,11 @@ impl Position {
     pub fn is_behind(&self) -> bool {
         self.lag > Some(0) && self.lag_seconds != Some(0.0)
     }
+}
+
+/// The lag in these partitions. None if that of one is unknown, or if none counts.
+pub fn total<'a>(positions: impl IntoIterator<Item = &'a Position>) -> Option<i64> {
+    complete_sum(positions.into_iter().filter(|position| position.is_counted).map(|position| position.lag))
 }
 
 /// A topic with its start and end offsets.
@@ -115,7 +120,7 @@ pub async fn positions(
 /// What a list of groups keeps of each group's positions.
 #[derive(Default)]
 pub struct GroupLag {
-    /// The lag in each topic in which the group has offsets.
+    /// The lag in each topic in which the group has offsets, if it is known in all partitions.
     pub topics: Vec<(Str, Option<i64>)>,
     /// The caller fills this in.
     pub seconds: Option<f64>,
@@ -123,8 +128,10 @@ pub struct GroupLag {
     /// Whether some of the lag is in partitions without an offset. Its age says nothing, because a consumer may have
     /// started at their end.
     pub has_uncommitted: bool,
-    /// Whether the sums lack a partition whose lag is unknown.
+    /// Whether the coordinator or the leader of a partition has not answered.
     pub is_partial: bool,
+    /// The lag in the partitions for which it is known.
+    pub at_least: i64,
 }
 
 /// The partition with a committed offset in which a group has its largest lag.
@@ -137,25 +144,34 @@ pub struct Worst {
 
 impl GroupLag {
     pub fn total(&self) -> Option<i64> {
-        if self.topics.is_empty() { Some(0) } else { sum(self.topics.iter().map(|(_, lag)| *lag)) }
+        (!self.is_partial).then_some(self.at_least)
+    }
+
+    /// Whether the coordinator has not told in which topics the group has offsets.
+    pub fn is_unread(&self) -> bool {
+        self.is_partial && self.topics.is_empty()
+    }
+
+    fn unread() -> GroupLag {
+        GroupLag { is_partial: true, ..GroupLag::default() }
     }
 
     fn new(kind: GroupKind, committed: &[Committed], find: &FindLogs<'_>) -> GroupLag {
         let mut group = GroupLag::default();
         for of_topic in committed.chunk_by(|a, b| a.topic == b.topic) {
             let Some(logs) = find(&of_topic[0].topic) else { continue };
-            let mut lag = None;
-            for position in in_topic(kind, of_topic, logs) {
-                lag = sum([lag, position.lag]);
+            let positions = Vec::from_iter(in_topic(kind, of_topic, logs));
+            group.topics.push((logs.0.name.clone(), total(&positions)));
+            for position in positions {
                 group.add(position);
             }
-            group.topics.push((logs.0.name.clone(), lag));
         }
         group.topics.shrink_to_fit();
         group
     }
 
     fn add(&mut self, Position { topic, partition, committed, is_counted, lag, .. }: Position) {
+        self.at_least = self.at_least.saturating_add(lag.unwrap_or(0));
         match (committed, lag) {
             (_, None) => self.is_partial |= is_counted,
             (None, Some(lag)) => self.has_uncommitted |= lag > 0,
@@ -168,7 +184,12 @@ impl GroupLag {
     }
 }
 
-/// The lag of each group whose coordinator answers.
+/// The lag of all these groups, unless a part of it is unknown.
+pub fn of_all<'a>(groups: impl Iterator<Item = &'a GroupLag>) -> Option<i64> {
+    complete_sum(groups.map(GroupLag::total).chain([Some(0)]))
+}
+
+/// The lag of each group. A group that the user may not describe, or that has been deleted, is left out.
 pub async fn of_groups(cluster: &Cluster, groups: &[Listed], find: &FindLogs<'_>) -> HashMap<Str, GroupLag> {
     let batches = by_coordinator(groups.iter()).into_iter();
     let asked = batches.map(|((broker, kind), ids)| of_coordinator(cluster, broker, kind, ids, find));
@@ -187,12 +208,25 @@ async fn of_coordinator(
     let mut count = 4;
     while !ids.is_empty() {
         let batch = ids.split_off(ids.len().saturating_sub(count));
-        let Ok(groups) = committed::of_groups(cluster, broker, kind, batch).await else { break };
+        let groups = match committed::of_groups(cluster, broker, kind, batch.clone()).await {
+            Ok(groups) => groups,
+            Err(error) => {
+                if error.is_retriable() {
+                    lags.extend(ids.into_iter().chain(batch).map(|id| (id, GroupLag::unread())));
+                }
+                break;
+            }
+        };
         let mut partitions = 1;
         for (id, offsets) in groups {
-            let Ok(offsets) = offsets else { continue };
-            partitions += offsets.len();
-            lags.push((id.detached(), GroupLag::new(kind, &offsets, find)));
+            match offsets {
+                Ok(offsets) => {
+                    partitions += offsets.len();
+                    lags.push((id.detached(), GroupLag::new(kind, &offsets, find)));
+                }
+                Err(error) if error.is_retriable() => lags.push((id.detached(), GroupLag::unread())),
+                Err(_) => {}
+            }
         }
         count = (count * BATCH_PARTITIONS / partitions).clamp(1, BATCH_GROUPS_MAX.min(count * 4));
     }

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use client::{Cluster, Error};
 
 use crate::brokers::Brokers;
-use crate::groups::{self, Listed};
+use crate::coordinators::GROUPS;
+use crate::groups::{self, Listed, Listing};
 use crate::now_ms;
 use crate::topics::{self, Topic};
 
@@ -15,6 +16,8 @@ pub struct Layout {
     pub brokers: Brokers,
     pub topics: Vec<Topic>,
     pub groups: Vec<Listed>,
+    /// Why `groups` may lack some.
+    pub group_omission: Option<String>,
     /// The brokers that are online but did not list their groups.
     pub unreachable: Vec<i32>,
     /// Has every broker that is registered or has a replica.
@@ -32,9 +35,11 @@ impl Layout {
     pub async fn read(cluster: &Cluster) -> Result<Layout, Error> {
         let brokers = Brokers::read(cluster).await?;
         let online = brokers.online();
-        let (topics, (groups, unreachable)) =
-            tokio::join!(topics::all(cluster), groups::list(cluster, &online));
-        Ok(Layout { groups, unreachable, ..Layout::new(brokers, topics?) })
+        let (topics, listing) = tokio::join!(topics::all(cluster), groups::list(cluster, &online));
+        let Listing { groups, unreachable, loading } = listing;
+        let topics = topics?;
+        let group_omission = GROUPS.omission(&topics, &[&unreachable[..], &loading[..]].concat());
+        Ok(Layout { groups, group_omission, unreachable, ..Layout::new(brokers, topics) })
     }
 
     /// Without the groups, so that no other broker is asked, and with all topics of the same moment.
@@ -54,7 +59,15 @@ impl Layout {
                 load.out_of_sync += usize::from(!replica.is_in_sync);
             }
         }
-        Layout { read_at: now_ms(), brokers, topics, groups: Vec::new(), unreachable: Vec::new(), loads }
+        Layout {
+            read_at: now_ms(),
+            brokers,
+            topics,
+            groups: Vec::new(),
+            group_omission: None,
+            unreachable: Vec::new(),
+            loads,
+        }
     }
 
     /// The brokers that are online and not known to be unreachable.

@@ -8,6 +8,7 @@ pub mod committed;
 pub mod configs;
 mod connections;
 pub mod controller;
+pub mod coordinators;
 pub mod disks;
 pub mod groups;
 pub mod lag;
@@ -22,4 +23,4 @@ mod values;
 
 pub use connections::{Connections, ask_brokers, first_to_answer, no_broker_responds};
 pub use requests::{BATCH_PARTITIONS, TIMEOUT, ask, ask_any, ask_at_most, settled, within};
-pub use values::{allows, grouped, known, now_ms, sum};
+pub use values::{allows, complete_sum, grouped, known, now_ms, sum};

@@ -7,7 +7,7 @@ use client::{Cluster, EARLIEST, LATEST};
 use futures_util::future::join_all;
 
 use crate::topics::Topic;
-use crate::{BATCH_PARTITIONS, ask, grouped, known, sum};
+use crate::{BATCH_PARTITIONS, ask, complete_sum, grouped, known};
 
 /// The leader did not answer, or the partition has none.
 const UNKNOWN: i64 = -2;
@@ -26,9 +26,11 @@ impl Offsets {
         self.0.iter().try_fold(0i64, |total, offset| Some(total.saturating_add(known(*offset)?)))
     }
 
-    /// How far these offsets are beyond `earlier`, in the partitions that both know.
+    /// How far these offsets are beyond `earlier`, if both know all partitions that they have in common.
     pub fn beyond(&self, earlier: &Offsets) -> Option<i64> {
-        sum(self.0.iter().zip(&earlier.0).map(|(now, then)| Some((known(*now)? - known(*then)?).max(0))))
+        complete_sum(
+            self.0.iter().zip(&earlier.0).map(|(now, then)| Some((known(*now)? - known(*then)?).max(0))),
+        )
     }
 }
 

@@ -25,6 +25,11 @@ pub fn sum(values: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
     sum
 }
 
+/// The sum, or None if a value is unknown or there is none. A sum that lacks a part would look better than it is.
+pub fn complete_sum(values: impl IntoIterator<Item = Option<i64>>) -> Option<i64> {
+    values.into_iter().reduce(|total, value| Some(total?.saturating_add(value?))).flatten()
+}
+
 /// Collects the values of each key.
 pub fn grouped<K: Ord, V>(pairs: impl IntoIterator<Item = (K, V)>) -> BTreeMap<K, Vec<V>> {
     let mut groups: BTreeMap<K, Vec<V>> = BTreeMap::new();

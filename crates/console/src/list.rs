@@ -230,6 +230,15 @@ impl<R> Answer<R> {
         self
     }
 
+    /// Tells the caller why rows may be missing. A CSV file has no place for that, so it is refused.
+    pub fn omitting(self, omission: Option<&str>) -> Result<Answer<R>, ApiError> {
+        match omission {
+            None => Ok(self),
+            Some(omission) if self.file_name.is_some() => Err(ApiError::new(503, omission)),
+            Some(omission) => Ok(self.with("omission", omission).with("is_incomplete", true)),
+        }
+    }
+
     /// Adds a field beside `items` and `total`. A CSV file does not have it.
     pub fn with(mut self, name: &str, value: impl Into<Value>) -> Answer<R> {
         self.more.insert(name.to_owned(), value.into());

@@ -6,6 +6,9 @@ use client::{
     Cluster, Committed, Connection, CoordinatorKind, Error, ErrorCode, GroupDescription, GroupFilter, NodeId,
     Str, TopicPartition, attempt,
 };
+use cluster_view::brokers::Brokers;
+use cluster_view::coordinators::GROUPS;
+use cluster_view::topics;
 use gateway::ApiError;
 
 use crate::errors::NO_GROUP;
@@ -13,15 +16,22 @@ use crate::lookup;
 
 /// All consumer groups that the caller may see, each with its name and the id of its coordinator, sorted by name.
 pub async fn all(cluster: &Cluster) -> Result<Vec<(String, GroupDescription, i32)>, ApiError> {
+    let brokers = Brokers::read(cluster).await?;
+    // No broker lists the groups whose coordinator is offline, and a part of the list would make them seem deleted.
+    if brokers.all.iter().any(|broker| !broker.is_online)
+        && let Some(omission) = GROUPS.omission(&topics::all(cluster).await?, &[])
+    {
+        return Err(ApiError::of_code(ErrorCode::CoordinatorNotAvailable, omission));
+    }
     let mut found = Vec::new();
-    for broker in lookup::brokers(cluster).await? {
-        let connection = cluster.node(NodeId(broker.node_id)).await?;
+    for broker in brokers.online() {
+        let connection = cluster.node(NodeId(broker)).await?;
         let listed = attempt::list_groups(&connection, &GroupFilter::default()).await?;
         let of_consumers = listed.into_iter().filter(|group| is_of_consumers(&group.protocol_type));
         let ids: Vec<Str> = of_consumers.map(|group| group.group_id.into()).collect();
         for ids in ids.chunks(500) {
             let groups = describe(&connection, ids.to_vec()).await?;
-            found.extend(groups.into_iter().map(|(id, group)| (id, group, broker.node_id)));
+            found.extend(groups.into_iter().map(|(id, group)| (id, group, broker)));
         }
     }
     found.sort_by(|a, b| a.0.cmp(&b.0));

@@ -23,7 +23,7 @@ pub fn main(tool: &str, calls: &[Vec<String>]) -> ExitCode {
                 _ => values.iter().filter_map(Value::as_array).flatten().cloned().collect(),
             };
             say!("{value:#}");
-            ExitCode::SUCCESS
+            crate::tool_exit::with_failures(ExitCode::SUCCESS)
         }
         Err((stop, arguments)) => {
             let code = stop.report(String::new);

@@ -26,7 +26,10 @@ pub struct BrokerRow {
     host: Option<String>,
     port: Option<i32>,
     rack: Option<String>,
+    /// Whether it is in the cluster and responds.
     online: bool,
+    /// Whether it is in the cluster, but does not respond to the console.
+    unreachable: bool,
     /// Whether it is the active controller. Null if the user may not describe the quorum.
     controller: Option<bool>,
     /// What an operator wants of it. `active` if the cluster has no balancer, or the user may not read its configs.
@@ -100,17 +103,15 @@ impl BrokerRow {
         let (load, broker) = (snapshot.layout.loads.get(&id)?, snapshot.layout.brokers.get(id));
         let log_dirs = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.of_brokers.get(&id));
         let log_dirs = log_dirs.cloned().unwrap_or_default();
+        let unreachable = snapshot.layout.unreachable.contains(&id);
         Some(BrokerRow {
             id,
             host: broker.map(|broker| broker.host.clone()),
             port: broker.map(|broker| broker.port),
             rack: broker.and_then(|broker| broker.rack.clone()),
-            online: broker.is_some_and(|broker| broker.is_online),
-            controller: snapshot
-                .layout
-                .brokers
-                .may_describe
-                .then(|| snapshot.control.quorum.leader() == Some(id)),
+            online: broker.is_some_and(|broker| broker.is_online) && !unreachable,
+            unreachable,
+            controller: snapshot.layout.brokers.may_describe.then(|| snapshot.controller() == Some(id)),
             intent: snapshot.control.balancer.intent(id).into(),
             leaders: load.leaders,
             replicas: load.replicas,

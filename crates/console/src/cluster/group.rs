@@ -150,6 +150,7 @@ impl Reading {
             topics: Some(self.topics.len()),
             commit_interval: super::commit_interval::commit_interval(&self.group),
             lag,
+            is_partial: self.positions.iter().any(|position| position.is_counted && position.lag.is_none()),
             lag_seconds: lag.and((is_complete || seconds > 0.0).then_some(seconds)),
         }
     }
@@ -171,7 +172,7 @@ pub async fn group_detail(
     let topic_lags = reading.positions.chunk_by(|a, b| a.topic == b.topic).map(|of_topic| TopicLag {
         topic: of_topic[0].topic.to_string(),
         partitions: of_topic.len(),
-        lag: sum(of_topic.iter().map(|one| one.lag)),
+        lag: lag::total(of_topic),
     });
     Ok(Json(GroupDetail {
         row: GroupRow::with(&reading.group.listed, &reading.figures()),
@@ -210,7 +211,7 @@ pub async fn member_rows(
             client_id: member.client_id,
             host: member.host,
             partitions: owned.len(),
-            lag: sum(owned.iter().map(|one| one.lag)),
+            lag: lag::total(owned.iter().copied()),
             assignment: Vec::from_iter(by_topic.map(|(topic, mut partitions)| {
                 partitions.sort_unstable();
                 PartitionsOfTopic { topic, partitions }

@@ -61,6 +61,8 @@ pub struct GroupFigures {
     pub topics: Option<usize>,
     pub lag: Option<i64>,
     pub lag_seconds: Option<f64>,
+    /// Whether the two lack a partition, and so are only lower bounds.
+    pub is_partial: bool,
     pub commit_interval: Duration,
 }
 
@@ -71,9 +73,10 @@ impl GroupFigures {
         let overdue_seconds = self.lag_seconds.unwrap_or(0.0) - self.commit_interval.as_secs_f64();
         Some(match (self.members?, overdue_seconds) {
             (0, _) if is_behind => GroupStatus::Lagging,
+            (1.., seconds) if seconds > LAGGING_SECONDS => GroupStatus::Lagging,
+            (1.., seconds) if seconds > SLOW_SECONDS => GroupStatus::Slow,
+            _ if self.is_partial => return None,
             (0, _) => GroupStatus::Idle,
-            (_, seconds) if seconds > LAGGING_SECONDS => GroupStatus::Lagging,
-            (_, seconds) if seconds > SLOW_SECONDS => GroupStatus::Slow,
             _ => GroupStatus::Active,
         })
     }
@@ -85,8 +88,9 @@ impl GroupRow {
         let commit_interval = snapshot.lags.as_ref().and_then(|lags| lags.commit_intervals.get(&group.id));
         let figures = GroupFigures {
             members: snapshot.lags.as_ref().and_then(|lags| lags.members.get(&group.id).copied()),
-            topics: lag.map(|lag| lag.topics.len()),
-            lag: lag.and_then(|lag| lag.total()),
+            topics: lag.filter(|lag| !lag.is_unread()).map(|lag| lag.topics.len()),
+            lag: lag.map(|lag| lag.at_least),
+            is_partial: lag.is_some_and(|lag| lag.is_partial),
             lag_seconds: lag.and_then(|lag| lag.seconds),
             commit_interval: commit_interval.copied().unwrap_or_default(),
         };
@@ -94,7 +98,7 @@ impl GroupRow {
     }
 
     pub fn with(group: &Listed, figures: &GroupFigures) -> GroupRow {
-        let GroupFigures { members, topics, lag, lag_seconds, commit_interval } = *figures;
+        let GroupFigures { members, topics, lag, lag_seconds, is_partial, commit_interval } = *figures;
         GroupRow {
             id: group.id.to_string(),
             kind: group.kind,
@@ -102,8 +106,8 @@ impl GroupRow {
             status: figures.status(),
             members,
             topics,
-            lag,
-            lag_seconds,
+            lag: if is_partial { None } else { lag },
+            lag_seconds: if is_partial { None } else { lag_seconds },
             commit_interval_seconds: commit_interval.as_secs(),
         }
     }
@@ -140,7 +144,7 @@ impl ToCell for GroupStatus {
     }
 }
 
-/// The groups of all kinds that the caller may describe.
+/// The groups of all kinds that the caller may describe. `omission` says why some may be missing.
 #[utoipa::path(get, path = "/api/clusters/{cluster_id}/groups", tag = "console",
     params(("cluster_id" = String, Path), ListQuery, GroupFilter), responses((status = 200, body = List<GroupRow>)))]
 pub async fn group_rows(
@@ -152,7 +156,10 @@ pub async fn group_rows(
     let rows = look.snapshot.layout.groups.iter().map(|group| GroupRow::new(group, &look.snapshot));
     let rows = rows.filter(|row| filter.kind.is_none_or(|kind| row.kind == kind));
     let rows = rows.filter(|row| filter.status.is_none() || row.status == filter.status);
-    Ok(query.answer("groups", rows.collect())?.loading(look.is_loading))
+    query
+        .answer("groups", rows.collect())?
+        .loading(look.is_loading)
+        .omitting(look.snapshot.layout.group_omission.as_deref())
 }
 
 /// The groups that have offsets in a topic. `lag` counts only that topic.
@@ -170,7 +177,10 @@ pub async fn groups_of_topic(
         let (_, lag) = of_group.topics.iter().find(|(name, _)| *name == topic.name)?;
         Some(GroupRow { lag: *lag, ..GroupRow::new(group, &look.snapshot) })
     });
-    Ok(query.answer("groups", rows.collect())?.loading(look.is_loading))
+    query
+        .answer("groups", rows.collect())?
+        .loading(look.is_loading)
+        .omitting(look.snapshot.layout.group_omission.as_deref())
 }
 
 #[cfg(test)]
@@ -192,6 +202,8 @@ mod tests {
             let figures =
                 GroupFigures { members: Some(members), lag: Some(lag), lag_seconds, ..Default::default() };
             assert_eq!(figures.status(), Some(expected), "{members} {lag} {lag_seconds:?}");
+            let partial = GroupFigures { is_partial: true, ..figures };
+            assert_eq!(partial.status(), matches!(expected, Slow | Lagging).then_some(expected));
         }
     }
 }

@@ -20,6 +20,8 @@ pub const SLOW_SECONDS: f64 = 10.0;
 
 #[derive(Default)]
 pub struct Lags {
+    /// Whether each coordinator has listed its groups and told their offsets.
+    pub is_complete: bool,
     pub groups: HashMap<Str, GroupLag>,
     pub members: HashMap<Str, usize>,
     pub topics: HashMap<Str, Readers>,
@@ -43,10 +45,13 @@ impl Lags {
             traffic.of(topic).map(|offsets| (topic, &offsets.starts, &offsets.ends))
         };
         let mut lags = Lags { groups: of_groups(cluster, &layout.groups, &ends).await, ..Default::default() };
+        lags.is_complete = layout.group_omission.is_none() && !lags.groups.values().any(GroupLag::is_unread);
         lags.add_members(cluster, &layout.groups).await;
         for (topic, lag) in lags.groups.values().flat_map(|group| &group.topics) {
-            let readers = lags.topics.entry(topic.clone()).or_default();
-            *readers = Readers { groups: readers.groups + 1, largest_lag: readers.largest_lag.max(*lag) };
+            let readers =
+                lags.topics.entry(topic.clone()).or_insert(Readers { groups: 0, largest_lag: *lag });
+            readers.groups += 1;
+            readers.largest_lag = readers.largest_lag.zip(*lag).map(|(largest, lag)| largest.max(lag));
         }
         lags.add_seconds(cluster, layout, traffic, ages).await;
         for group in lags.groups.values_mut().filter(|group| group.has_uncommitted) {
@@ -80,7 +85,7 @@ impl Lags {
     /// replaces it, for the groups with the largest lag first.
     async fn add_seconds(&mut self, cluster: &Cluster, layout: &Layout, traffic: &Traffic, ages: &Ages) {
         let mut groups = Vec::from_iter(self.groups.values_mut());
-        groups.sort_by_cached_key(|group| Reverse(group.total()));
+        groups.sort_by_cached_key(|group| Reverse(group.at_least));
         let mut budget = FETCHES_MAX;
         for group in groups {
             let Some(worst) = &group.worst else {

@@ -27,7 +27,8 @@ pub struct OverviewQuery {
     services: Option<bool>,
 }
 
-/// The cluster at a glance. Topics, partitions, records and rates leave out internal topics.
+/// The cluster at a glance. Topics, partitions, records and rates leave out internal topics. A sum is null unless all
+/// its parts are known.
 #[derive(Serialize, ToSchema)]
 pub struct Overview {
     /// By the definition of `barnabas cluster status`, as far as the user may see the cluster.
@@ -38,6 +39,7 @@ pub struct Overview {
     findings: Vec<Finding>,
     loading: bool,
     updated_at: i64,
+    /// Those that are in the cluster and respond.
     brokers_online: usize,
     brokers_total: usize,
     controller: Option<i32>,
@@ -45,7 +47,7 @@ pub struct Overview {
     partitions: usize,
     offline_partitions: usize,
     under_replicated_partitions: usize,
-    groups: usize,
+    groups: Option<usize>,
     records: Option<i64>,
     records_per_second: Option<f64>,
     bytes_per_second: Option<f64>,
@@ -77,8 +79,12 @@ pub async fn overview(
     let mut groups = Vec::from_iter(layout.groups.iter().map(|group| GroupRow::new(group, &snapshot)));
     groups.sort_by_key(|group| Reverse(group.lag));
     let findings = findings(&snapshot, &groups, Option::as_ref(&connect));
-    let log_dirs = || snapshot.sizes.iter().flat_map(|sizes| sizes.disks.of_brokers.values().flatten());
-    let rate = topics.iter().filter_map(|topic| topic.records_per_second).reduce(|a, b| a + b);
+    let sizes = snapshot.sizes.as_ref().filter(|sizes| sizes.unread.is_empty());
+    let log_dirs = || sizes.into_iter().flat_map(|sizes| sizes.disks.of_brokers.values().flatten());
+    // A partition without a leader takes no records, but one whose leader does not respond may.
+    let rates = topics.iter().filter_map(|topic| topic.records_per_second);
+    let rate = if layout.unreachable.is_empty() { rates.reduce(|a, b| a + b) } else { None };
+    let has_all_groups = layout.group_omission.is_none();
     Ok(Json(Overview {
         healthy: is_healthy(&snapshot),
         health: match findings.first().map(Finding::severity) {
@@ -89,22 +95,26 @@ pub async fn overview(
         findings,
         loading: is_loading || connect.is_none(),
         updated_at: layout.read_at,
-        brokers_online: layout.brokers.online().len(),
+        brokers_online: layout.responding_brokers().len(),
         brokers_total: layout.loads.len(),
-        controller: snapshot.control.quorum.leader(),
+        controller: snapshot.controller(),
         topics: topics.len(),
         partitions: topics.iter().map(|topic| topic.partitions).sum(),
         offline_partitions: layout.count(Topic::offline_partitions),
         under_replicated_partitions: layout
             .count(|topic| topic.under_replicated_partitions(&snapshot.control.moves)),
-        groups: groups.len(),
-        records: snapshot.traffic.as_ref().map(|_| topics.iter().filter_map(|topic| topic.records).sum()),
+        groups: has_all_groups.then_some(groups.len()),
+        records: snapshot.traffic.as_ref().and_then(|_| topics.iter().map(|topic| topic.records).sum()),
         records_per_second: rate
             .map(|rate| (rate * 100.0).round() / 100.0)
             .or(topics.is_empty().then_some(0.0)),
         bytes_per_second: snapshot.sizes.as_ref().and_then(|sizes| sizes.bytes_per_second),
-        lag: snapshot.lags.as_ref().map(|_| sum(groups.iter().map(|group| group.lag)).unwrap_or(0)),
-        dead_letters: letters.values().copied().reduce(LetterCount::plus),
+        lag: snapshot.complete_lags().and_then(|lags| cluster_view::lag::of_all(lags.groups.values())),
+        dead_letters: letters
+            .values()
+            .copied()
+            .reduce(LetterCount::plus)
+            .map(|count| if has_all_groups { count } else { count.plus(LetterCount::UNKNOWN) }),
         size: sum(log_dirs().map(|one| Some(one.size))),
         disk_total: sum(log_dirs().map(|one| one.disk_total)),
         disk_usable: sum(log_dirs().map(|one| one.disk_usable)),

@@ -14,7 +14,7 @@ use axum::extract::Path;
 use client::Str;
 use cluster_view::committed::{self, Committed};
 use cluster_view::groups::{self, Described, GroupKind, Listed};
-use cluster_view::sum;
+use cluster_view::{complete_sum, sum};
 use gateway::{Access, ApiError, Params, Routes, routes};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -143,7 +143,10 @@ async fn queue_rows(access: Access, Params(query): Params<ListQuery>) -> Result<
         let row = GroupRow::new(group, &look.snapshot);
         QueueRow::new(group, row.members, row.lag, activity.get(&group.id).map(Vec::as_slice), &letters)
     });
-    Ok(query.answer("queues", rows.collect())?.loading(look.is_loading))
+    query
+        .answer("queues", rows.collect())?
+        .loading(look.is_loading)
+        .omitting(look.snapshot.layout.group_omission.as_deref())
 }
 
 struct Reading {
@@ -178,7 +181,7 @@ async fn queue_detail(access: Access, Path(path): Path<GroupPath>) -> Result<Jso
         Some(_) => letter_counts(&access, &watch::look(&access, false).await?.snapshot).await,
         None => Default::default(),
     };
-    let lag = sum(offsets?.iter().map(|one| one.share_lag));
+    let lag = complete_sum(offsets?.iter().map(|one| one.share_lag));
     let partitions = activity.as_deref().unwrap_or_default();
     let keys = partitions.iter().filter_map(|Activity { topic, partition, slowest_key, .. }| {
         Some(KeyInPartition { topic: topic.clone(), partition: *partition, key: (*slowest_key)? })

@@ -18,6 +18,10 @@ pub struct Sample {
     pub brokers_online: Vec<i32>,
     /// The ids of the brokers that are registered or have replicas, but are not in the cluster.
     pub brokers_offline: Vec<i32>,
+    /// How many of the brokers in the cluster did not respond.
+    pub brokers_unreachable: usize,
+    /// The lag of all groups. None unless all of it is known.
+    pub lag: Option<i64>,
     /// The partitions of all topics.
     pub partitions: usize,
     /// The partitions without a leader.
@@ -89,8 +93,10 @@ pub struct TieredSample {
 pub struct GroupSample {
     /// Its id.
     pub id: String,
-    /// Its lag in records. None if its coordinator or all leaders of its partitions did not answer.
+    /// Its lag in records. None if its coordinator or a leader of its partitions did not answer.
     pub lag: Option<i64>,
+    /// Its lag in the partitions for which that is known.
+    pub lag_min: i64,
     /// Whether it has been empty for the retention time of offsets.
     pub is_abandoned: bool,
 }
@@ -128,11 +134,14 @@ pub async fn sample(cluster: &Cluster) -> Result<Sample, Error> {
     let groups = layout.groups.iter().map(|group| GroupSample {
         id: group.id.to_string(),
         lag: lags.get(&group.id).and_then(lag::GroupLag::total),
+        lag_min: lags.get(&group.id).map_or(0, |lag| lag.at_least),
         is_abandoned: abandoned.binary_search_by(|other| other.id.cmp(&group.id)).is_ok(),
     });
     Ok(Sample {
         brokers_online,
         brokers_offline,
+        brokers_unreachable: layout.unreachable.len(),
+        lag: if layout.group_omission.is_none() { lag::of_all(lags.values()) } else { None },
         partitions: layout.count(|topic| topic.partition_count()),
         offline_partitions: layout.count(|topic| topic.offline_partitions()),
         under_replicated_partitions,

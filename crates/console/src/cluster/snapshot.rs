@@ -36,6 +36,18 @@ pub struct Snapshot {
     pub control: Arc<Control>,
 }
 
+impl Snapshot {
+    /// The active controller. The last known one does not count once it has stopped responding.
+    pub fn controller(&self) -> Option<i32> {
+        self.control.quorum.leader().filter(|id| !self.layout.unreachable.contains(id))
+    }
+
+    /// The lags, unless the offsets of some group are missing from them.
+    pub fn complete_lags(&self) -> Option<&Lags> {
+        self.lags.as_deref().filter(|lags| lags.is_complete && self.layout.group_omission.is_none())
+    }
+}
+
 /// The offsets of all topics, and how fast they grow.
 pub struct Traffic {
     at: Instant,
@@ -85,6 +97,8 @@ pub fn per_second(growth: i64, window: Duration) -> f64 {
 pub struct Sizes {
     at: Instant,
     pub disks: Disks,
+    /// The brokers that have replicas, and have not told their sizes.
+    pub unread: Vec<i32>,
     pub bytes_per_second: Option<f64>,
 }
 
@@ -94,6 +108,7 @@ impl Sizes {
         let disks = Disks::read(cluster, &layout.brokers.online(), &layout.topics).await;
         // A broker that answers again would look like a burst of writes.
         let earlier = earlier.filter(|earlier| earlier.disks.of_brokers.keys().eq(disks.of_brokers.keys()));
+        let earlier = if disks.unreachable.is_empty() { earlier } else { None };
         let bytes_per_second = earlier.and_then(|earlier| {
             let growth = layout.topics.iter().filter(|topic| !topic.is_internal).filter_map(|topic| {
                 let then = earlier.disks.of_topics.get(&topic.name)?;
@@ -101,7 +116,19 @@ impl Sizes {
             });
             rate(growth.sum(), at - earlier.at, earlier.bytes_per_second)
         });
-        Sizes { at, disks, bytes_per_second }
+        let unread =
+            layout.loads.iter().filter(|(id, load)| load.replicas > 0 && !disks.of_brokers.contains_key(*id));
+        let unread = unread.map(|(id, _)| *id).collect();
+        Sizes { at, disks, unread, bytes_per_second }
+    }
+
+    /// The bytes of all replicas, unless one of them is on a broker that has not answered.
+    pub fn of(&self, topic: &Topic) -> Option<i64> {
+        let mut replicas = topic.partitions().flat_map(|partition| partition.replicas);
+        if !self.unread.is_empty() && replicas.any(|replica| self.unread.contains(&replica.broker)) {
+            return None;
+        }
+        Some(self.disks.of_topics.get(&topic.name)?.all_replicas)
     }
 }
 
@@ -202,6 +229,6 @@ async fn confirmed_lagging(
 #[cfg(test)]
 impl Sizes {
     pub fn example(disks: Disks) -> Sizes {
-        Sizes { at: Instant::now(), disks, bytes_per_second: None }
+        Sizes { at: Instant::now(), disks, unread: Vec::new(), bytes_per_second: None }
     }
 }

@@ -119,7 +119,10 @@ async fn application_rows(
             rows.extend(found.map(|row| (row.id.clone(), row)));
         }
     }
-    Ok(query.answer("streams", rows.into_values().collect())?.loading(is_loading))
+    query
+        .answer("streams", rows.into_values().collect())?
+        .loading(is_loading)
+        .omitting(look.snapshot.layout.group_omission.as_deref())
 }
 
 async fn read(access: &Access, id: &str) -> Result<(Figures, Snapshot), ApiError> {

@@ -6,7 +6,7 @@ use client::{AclFilter, AclOperation, Cluster, Error, ErrorCode, PatternType, Re
 use cluster_view::brokers::Brokers;
 use cluster_view::disks::{ReplicaSize, ReplicaSizes};
 use cluster_view::topics::{self, Topic};
-use cluster_view::{allows, configs, offsets, sum};
+use cluster_view::{allows, complete_sum, configs, offsets};
 use gateway::{Access, ApiError, Params};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -61,6 +61,14 @@ pub struct PartitionRow {
 }
 crate::columns!(PartitionRow: partition, leader, replicas, in_sync_replicas, offline_replicas, start_offset, end_offset, records, size);
 
+impl PartitionRow {
+    /// Unknown unless each replica has told its size.
+    fn size_of_replicas(&self) -> Option<i64> {
+        let size_on = |id: &i32| self.replica_sizes.iter().find(|replica| replica.broker == *id);
+        complete_sum(self.replicas.iter().map(|id| size_on(id).map(|replica| replica.size)))
+    }
+}
+
 #[derive(Serialize, ToSchema)]
 pub struct AccessRow {
     principal: String,
@@ -94,8 +102,8 @@ pub async fn topic_detail(
     if snapshot.layout.brokers.may_describe_configs {
         row.mirror = Copies::read(&access.cluster, &snapshot.control.copies).await.mirrors.remove(&topic.id);
     }
-    row.records = sum(partitions.iter().map(|one| one.records));
-    row.size = sum(partitions.iter().flat_map(|one| &one.replica_sizes).map(|replica| Some(replica.size)));
+    row.records = complete_sum(partitions.iter().map(|one| one.records));
+    row.size = complete_sum(partitions.iter().map(PartitionRow::size_of_replicas));
     let number = |key| configs::value(&configs, key).and_then(|text| text.parse().ok());
     Ok(Json(TopicDetail {
         row,

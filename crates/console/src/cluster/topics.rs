@@ -13,7 +13,7 @@ use super::watch;
 use crate::list::{Answer, List, ListQuery};
 use crate::rights::Operations;
 
-/// A topic. A metric is null while it loads, and if the user may not see it.
+/// A topic. A metric is null while it loads, if the user may not see it, and if a broker has not told its part.
 #[derive(Clone, Serialize, ToSchema)]
 pub struct TopicRow {
     name: String,
@@ -62,10 +62,9 @@ pub struct TopicFilter {
 impl TopicRow {
     pub fn new(topic: &Topic, snapshot: &Snapshot) -> TopicRow {
         let traffic = snapshot.traffic.as_ref().and_then(|traffic| traffic.of(topic));
-        let size = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.of_topics.get(&topic.name));
         let tiered = snapshot.sizes.as_ref().and_then(|sizes| sizes.disks.tiered.0.get(topic.name.as_str()));
         let readers =
-            snapshot.lags.as_ref().map(|lags| lags.topics.get(&topic.name).copied().unwrap_or_default());
+            snapshot.complete_lags().map(|lags| lags.topics.get(&topic.name).copied().unwrap_or_default());
         let exists = |name: &str| topics::find(&snapshot.layout.topics, name).is_some();
         TopicRow {
             name: topic.name.to_string(),
@@ -78,7 +77,7 @@ impl TopicRow {
             offline_partitions: topic.offline_partitions(),
             under_replicated_partitions: topic.under_replicated_partitions(&snapshot.control.moves),
             records: traffic.and_then(|traffic| traffic.records),
-            size: size.map(|size| size.all_replicas),
+            size: snapshot.sizes.as_ref().and_then(|sizes| sizes.of(topic)),
             remote_size: tiered.map(|tiered| tiered.remote_bytes),
             upload_lag: tiered.map(|tiered| tiered.upload_lag_bytes),
             remote_failure: tiered.and_then(|tiered| tiered.failure.clone()),

@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use axum::http::StatusCode;
 use client::{Error, ErrorCode};
 use cluster_view::brokers::Brokers;
+use cluster_view::coordinators::TRANSACTIONS;
 use gateway::{Access, ApiError, Body, Params};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -42,12 +43,14 @@ pub async fn transaction_rows(
     let filter = if filter.open { transactions::open() } else { Default::default() };
     let listed = transactions::list(&access.cluster, &brokers, &filter).await;
     // A coordinator that is loading or has just died will be back, or replaced, soon.
-    let is_loading = listed.iter().any(Result::is_err);
+    let failed =
+        Vec::from_iter(brokers.iter().zip(&listed).filter(|(_, rows)| rows.is_err()).map(|(id, _)| *id));
+    let omission = TRANSACTIONS.omission(&watch::look(&access, false).await?.snapshot.layout.topics, &failed);
     let mut rows = Vec::from_iter(listed.into_iter().flatten().flatten());
     rows.sort_by(|a, b| {
         (Reverse(a.open_seconds), &a.transactional_id).cmp(&(Reverse(b.open_seconds), &b.transactional_id))
     });
-    Ok(query.answer("transactions", rows)?.loading(is_loading))
+    query.answer("transactions", rows)?.loading(!failed.is_empty()).omitting(omission.as_deref())
 }
 
 /// Aborts the open transaction of a transactional id, and fences its producer.

@@ -57,10 +57,10 @@ impl Recorder {
             entries.push((key, values));
         }
         entries.extend(sample.groups.iter().map(|it| (Series::Group(&it.id).key(), [known(it.lag); 2])));
-        let lag: i64 = sample.groups.iter().filter_map(|group| group.lag).sum();
+        let brokers = sample.brokers_online.len() - sample.brokers_unreachable;
         let health = [sample.under_replicated_partitions as f32, sample.offline_partitions as f32];
         entries.push((Series::Traffic.key(), traffic));
-        entries.push((Series::Consumers.key(), [sample.brokers_online.len() as f32, lag as f32]));
+        entries.push((Series::Consumers.key(), [brokers as f32, known(sample.lag)]));
         entries.push((Series::Health.key(), health));
         Frame::new(now_ms, entries)
     }

@@ -6,7 +6,7 @@ use cluster_view::{committed, sum};
 use serde_json::{Value, json};
 use text::plural;
 
-use super::{missing, printable, prints_table};
+use super::{group_list, missing, printable, prints_table};
 use crate::ToolExit;
 use crate::admin::TopicAndPartition;
 use crate::consumer_groups::describe::{self, Row};
@@ -27,16 +27,8 @@ struct Details {
 pub async fn print(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
     let has_offsets = !parsed.has("members") && !parsed.has("state");
     let prints_table = prints_table(parsed) && has_offsets && !parsed.has("verbose");
-    // Scripts expect only consumer groups among all groups.
-    let names = match prints_table && parsed.has("all-groups") {
-        true => consumer_groups::list_groups(admin, &[], &[])
-            .await?
-            .into_iter()
-            .map(|group| group.group_id)
-            .collect(),
-        false => selected_groups(admin, parsed).await?,
-    };
-    if names.is_empty() && prints_table {
+    let names = names(admin, parsed, prints_table).await?;
+    if names.is_empty() && prints_table && !crate::tool_exit::has_failed() {
         eprintln!("There is no group to describe, or ACLs hide them.");
     }
     for (position, details) in read(admin, parsed, names, has_offsets).await?.iter().enumerate() {
@@ -50,8 +42,18 @@ pub async fn print(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
 }
 
 pub async fn json(admin: &Admin, parsed: &Parsed) -> Result<Value, ToolExit> {
-    let names = selected_groups(admin, parsed).await?;
+    let names = names(admin, parsed, false).await?;
     Ok(read(admin, parsed, names, true).await?.iter().map(json_of).collect())
+}
+
+/// Scripts expect only consumer groups among all groups, so only a table has all kinds.
+async fn names(admin: &Admin, parsed: &Parsed, has_all_kinds: bool) -> Result<Vec<String>, ToolExit> {
+    if !parsed.has("all-groups") {
+        return selected_groups(admin, parsed).await;
+    }
+    let (_, mut listed) = group_list::reachable(&admin.cluster).await?;
+    listed.retain(|group| has_all_kinds || matches!(group.protocol_type.as_str(), "" | "consumer"));
+    Ok(listed.into_iter().map(|group| group.group_id).collect())
 }
 
 async fn read(

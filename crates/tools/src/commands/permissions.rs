@@ -5,8 +5,8 @@ use client::messages::metadata_request::MetadataRequestTopic;
 use client::messages::{DescribeClusterRequest, DescribeGroupsRequest, MetadataRequest};
 use client::{AclOperation, Admin, CoordinatorKind, Error};
 use cluster_jobs::permissions::allows;
-use cluster_view::brokers::Brokers;
-use cluster_view::{ask_at_most, groups, topics};
+use cluster_view::ask_at_most;
+use cluster_view::layout::Layout;
 use serde_json::{Value, json};
 
 use crate::ToolExit;
@@ -60,12 +60,10 @@ async fn all(admin: &Admin) -> Result<Vec<Value>, Error> {
         DescribeClusterRequest { include_cluster_authorized_operations: true, ..Default::default() };
     let mut rows =
         vec![row("CLUSTER", "kafka-cluster", admin.call(&request).await?.cluster_authorized_operations)];
-    rows.extend(topics::all(cluster).await?.iter().map(|topic| row("TOPIC", &topic.name, topic.operations)));
-    let (listed, unreachable) = groups::list(cluster, &Brokers::read(cluster).await?.online()).await;
-    for broker in unreachable {
-        eprintln!("WARN Broker {broker} does not respond, so its groups are missing.");
-    }
-    for group in listed {
+    let layout = Layout::read(cluster).await?;
+    rows.extend(layout.topics.iter().map(|topic| row("TOPIC", &topic.name, topic.operations)));
+    crate::own_command::warn(layout.group_omission);
+    for group in layout.groups {
         let request = describe_group(&group.id);
         let response = ask_at_most(cluster, group.coordinator, &request, VERSION_FOR_ALL_GROUPS).await?;
         rows.extend(response.groups.iter().map(|one| row("GROUP", &group.id, one.authorized_operations)));

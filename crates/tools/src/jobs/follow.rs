@@ -198,7 +198,7 @@ fn conclusion(job: &Job, preview: &Preview, last: &Snapshot, has_balancer: bool)
     for id in ids {
         let broker = brokers.iter().find(|broker| broker.id == *id);
         let next = match broker {
-            Some(broker) if broker.is_controller => {
+            Some(broker) if broker.is_controller == Some(true) => {
                 "It is still a controller of the quorum: restart it with process.roles=controller, and only the \
                  controller's listener in listeners.".to_owned()
             }

@@ -99,6 +99,8 @@ pub fn print_brokers(brokers: &[BrokerStatus]) {
         let state = match (one.is_online, intent.as_str()) {
             (true, "active") if one.is_unreachable => "unreachable".to_owned(),
             (true, _) if one.is_unreachable => format!("{intent}, unreachable"),
+            (true, "active") if !one.has_responded => "not responding".to_owned(),
+            (true, _) if !one.has_responded => format!("{intent}, not responding"),
             (true, _) if one.failed_directories.is_empty() => intent,
             (true, "active") => "failed disk".to_owned(),
             (true, _) => format!("{intent}, failed disk"),
@@ -110,12 +112,12 @@ pub fn print_brokers(brokers: &[BrokerStatus]) {
             "broker": one.id,
             "address": one.address,
             "rack": one.rack,
-            "controller": if one.is_controller { "yes" } else { "no" },
+            "controller": one.is_controller.map(|votes| if votes { "yes" } else { "no" }),
             "state": state,
             "replicas": one.load.replicas,
             "lagging": one.lagging_replicas,
             "leaders": one.load.leaders,
-            "size": one.is_online.then(|| size(one.load.bytes)),
+            "size": one.has_responded.then(|| size(one.load.bytes)),
             "disk": one.disk_percent.map(|percent| format!("{percent}%")),
         })
     };

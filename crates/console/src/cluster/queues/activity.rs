@@ -41,7 +41,7 @@ pub struct Holder {
     pub redelivered: i64,
 }
 
-/// The partitions of each group. A group is missing if no broker tells the caller about it.
+/// The partitions of each group. A group is missing if no broker tells the caller about it, and all are if one fails.
 pub async fn read(cluster: &Cluster, groups: &[Str]) -> BTreeMap<Str, Vec<Activity>> {
     let mut all: BTreeMap<Str, Vec<Activity>> = BTreeMap::new();
     if groups.is_empty() {
@@ -51,6 +51,9 @@ pub async fn read(cluster: &Cluster, groups: &[Str]) -> BTreeMap<Str, Vec<Activi
     for batch in groups.chunks(BATCH_GROUPS) {
         let request = request(batch, SHARE_ACTIVITY);
         let responses = join_all(brokers.iter().map(|broker| ask(cluster, broker.node_id, &request))).await;
+        if responses.iter().any(Result::is_err) {
+            return BTreeMap::new();
+        }
         for result in responses.into_iter().flatten().flat_map(|response| response.results) {
             let configs = result.configs.iter().filter(|config| config.name == *SHARE_ACTIVITY);
             for value in configs.filter_map(|config| config.value.as_deref()) {

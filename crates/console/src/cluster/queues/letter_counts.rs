@@ -32,7 +32,7 @@ pub struct LetterCount {
 }
 
 impl LetterCount {
-    const UNKNOWN: LetterCount = LetterCount { count: 0, is_partial: true };
+    pub const UNKNOWN: LetterCount = LetterCount { count: 0, is_partial: true };
 
     pub fn plus(self, other: LetterCount) -> LetterCount {
         LetterCount { count: self.count + other.count, is_partial: self.is_partial || other.is_partial }

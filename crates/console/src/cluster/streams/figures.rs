@@ -6,7 +6,7 @@ use std::time::Duration;
 use client::{Cluster, Error, Str};
 use cluster_view::brokers::Brokers;
 use cluster_view::topics::{self, Topic};
-use cluster_view::{committed, grouped, lag, sum};
+use cluster_view::{committed, complete_sum, grouped, lag, sum};
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -79,6 +79,8 @@ pub struct Figures {
     changelogs: Vec<Topic>,
     /// For each of `inputs`, the lag in each partition.
     lags: BTreeMap<Str, Vec<Option<i64>>>,
+    /// Whether the leader of a source partition has not answered.
+    is_partial: bool,
     sizes: ReplicaSizes,
 }
 
@@ -93,6 +95,7 @@ impl Figures {
         let kind = application.group.kind;
         let (inputs, positions) =
             lag::positions(cluster, kind, committed, sources.cloned().collect(), Duration::ZERO).await?;
+        let is_partial = positions.iter().any(|position| position.end.is_none());
         let lags = grouped(positions.into_iter().map(|position| {
             let lag = match position.committed {
                 Some(_) => position.lag,
@@ -107,11 +110,16 @@ impl Figures {
             true => ReplicaSizes::read(cluster, &brokers.online(), &changelogs).await,
             false => ReplicaSizes::default(),
         };
-        Ok(Figures { application, inputs, changelogs, lags, sizes })
+        Ok(Figures { application, inputs, changelogs, lags, is_partial, sizes })
     }
 
     pub fn lag(&self) -> Option<i64> {
-        sum(self.lags.values().flatten().copied())
+        self.total_lag(self.lags.values().flatten().copied())
+    }
+
+    /// A partition without a commit has no lag either, and does not make the sum unknown.
+    fn total_lag(&self, lags: impl Iterator<Item = Option<i64>>) -> Option<i64> {
+        if self.is_partial { complete_sum(lags) } else { sum(lags) }
     }
 
     pub fn missing_topics(&self) -> Vec<String> {
@@ -128,12 +136,12 @@ impl Figures {
                 topic: topic.to_string(),
                 is_repartition: *is_repartition,
                 partitions: self.lags.get(topic).map(Vec::len),
-                lag: sum(self.lags.get(topic).into_iter().flatten().copied()),
+                lag: self.total_lag(self.lags.get(topic).into_iter().flatten().copied()),
             }));
             SubtopologyView {
                 id: id.clone(),
                 tasks: self.task_count(one),
-                lag: sum(sources.iter().map(|source| source.lag)),
+                lag: self.total_lag(sources.iter().map(|source| source.lag)),
                 sources,
                 repartition_sinks: one.repartition_sinks.iter().map(Str::to_string).collect(),
                 stores: stores.remove(&Some(id.clone())).unwrap_or_default(),
@@ -181,7 +189,7 @@ impl Figures {
                 threads: threads.len(),
                 active_tasks: active.iter().copied().map(task_name).collect(),
                 standby_tasks: standby.iter().copied().map(task_name).collect(),
-                lag: sum(active.iter().map(|task| self.lag_of(task))),
+                lag: self.total_lag(active.iter().map(|task| self.lag_of(task))),
                 state_size: sum(active.union(&standby).map(|task| self.size_of(task))),
             }
         }));
@@ -216,7 +224,7 @@ impl Figures {
 
     fn lag_of(&self, (subtopology, partition): &Task) -> Option<i64> {
         let (sources, at) = (&self.application.subtopologies.get(subtopology)?.sources, *partition as usize);
-        sum(sources.keys().map(|topic| *self.lags.get(topic)?.get(at)?))
+        self.total_lag(sources.keys().map(|topic| *self.lags.get(topic)?.get(at)?))
     }
 
     /// Unknown while any store has no known subtopology, because that store may be this task's.

@@ -85,6 +85,34 @@ fn a_stopped_broker_is_a_finding() {
 }
 
 #[test]
+fn what_a_stopped_broker_knew_is_unknown() {
+    let folder = TempDir::new().unwrap();
+    let node = TestNode::start_with(&[
+        ("offsets.topic.num.partitions", "2"),
+        ("offsets.topic.replication.factor", "1"),
+    ]);
+    let mut site = two_brokers(Site::of(node), &folder);
+    site.create("spread", 2, &[]);
+    for partition in [0, 1] {
+        site.produce("spread", partition, [now_ms()]);
+    }
+    // These two ids belong to different partitions of the offsets topic.
+    for group in ["a", "b"] {
+        site.commit(group, "spread", &[0, 0]);
+    }
+    site.until("/overview?fresh=true", json!({"groups": 2, "lag": 4, "records": 2}));
+    site.nodes.pop();
+    let unknown = json!({"loading": false, "brokers_online": 1, "groups": null, "lag": null, "records": null, "size": null});
+    site.until("/overview", unknown);
+    let groups = site.until("/groups", json!({"items": [{"lag": null, "topics": 1}]}));
+    assert!(groups["omission"].as_str().unwrap().starts_with("Some groups may be missing"), "{groups}");
+    site.refuses("GET", "/groups?format=csv", Value::Null, 503, "may be missing");
+    let group = format!("/groups/{}", groups["items"][0]["id"].as_str().unwrap());
+    check(&site.get(&group), json!({"lag": null, "topic_lags": [{"lag": null}]}));
+    check(&site.get("/topics/spread"), json!({"records": null, "size": null, "groups": null, "lag": null}));
+}
+
+#[test]
 fn a_plan_gives_a_cordoned_broker_no_replica() {
     let folder = TempDir::new().unwrap();
     let site = Site::of(TestNode::start());
