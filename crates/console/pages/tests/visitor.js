@@ -182,6 +182,15 @@ export class Visitor {
     await this.page.waitForFunction((width) => innerWidth === width, size.width);
   }
 
+  /** Checks that a text can be read without scrolling sideways, on a desktop and on a phone. */
+  async seeWhole(text, within = this.main) {
+    for (const size of [NARROW, WIDE]) {
+      await this.#resize(size);
+      const box = await within.getByText(text).filter({ visible: true }).first().boundingBox();
+      assert.ok(box.x + box.width <= size.width, `${text} is cut off at ${size.width} pixels`);
+    }
+  }
+
   /** Checks that the page fits a phone. With `--screenshots` it saves the page light, dark and narrow. */
   async look(name) {
     const { page } = this;
@@ -192,8 +201,11 @@ export class Visitor {
     await page.emulateMedia({ colorScheme: "dark" });
     await save("dark");
     await page.emulateMedia({ colorScheme: "light" });
+    const zoneWidth = () => page.evaluate(() => document.querySelector(".zone select")?.clientWidth);
+    const wholeZone = await zoneWidth();
     await this.#resize(NARROW);
     const width = await page.evaluate(() => document.documentElement.scrollWidth);
+    if ((await zoneWidth()) < wholeZone) this.problems.push(`the time zone of ${name} is cut off on a phone`);
     await save("narrow");
     await this.#resize(WIDE);
     if (width > NARROW.width) this.problems.push(`${name} is ${width} pixels wide on a phone`);

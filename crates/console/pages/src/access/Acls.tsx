@@ -13,7 +13,9 @@ import {
   showDialog,
   Table,
   useLoad,
+  useQuery,
   v3,
+  visibleText,
   withQuery,
 } from "../kit";
 import { GrantDialog } from "./GrantDialog";
@@ -28,6 +30,7 @@ const SETTINGS = [
 ];
 
 export function Acls() {
+  const [principal, setPrincipal] = useQuery("principal");
   const state = useLoad<{ has_authorizer: boolean }>(withQuery(api`/acls`, { page_size: 1 }), { refreshMs: 0 });
   const grant = (
     <Button kind="primary" icon="plus" writes needs={["alter"]} onClick={() => showDialog(<GrantDialog />)}>
@@ -52,13 +55,27 @@ export function Acls() {
       {({ has_authorizer }) =>
         has_authorizer ? (
           <List<Rule>
-            url={api`/acls`}
+            url={withQuery(api`/acls`, { principal })}
             rowKey={keyOf}
-            filters={grant}
+            isStacked
+            filters={
+              <>
+                {principal && (
+                  <Button icon="close" onClick={() => setPrincipal("")}>
+                    {visibleText(principal)}
+                  </Button>
+                )}
+                {grant}
+              </>
+            }
             empty={
-              <Empty title={t.noAcls} icon="access">
-                {t.noAclsHint}
-              </Empty>
+              principal ? (
+                <Empty title={common.noMatch} />
+              ) : (
+                <Empty title={t.noAcls} icon="access">
+                  {t.noAclsHint}
+                </Empty>
+              )
             }
             columns={[...ruleColumns, { title: "", cell: menu, isNumber: true }]}
           />
@@ -76,7 +93,7 @@ function DeleteDialog({ rule }: { rule: Rule }) {
     <ConfirmDialog title={t.deleteAcls} submit={common.delete} onSubmit={remove} isWide>
       <div class="stack">
         <p>{t.deleteAclsHint}</p>
-        <Table rows={[rule]} rowKey={keyOf} columns={ruleColumns} />
+        <Table rows={[rule]} rowKey={keyOf} columns={ruleColumns} isStacked />
       </div>
     </ConfirmDialog>
   );

@@ -59,7 +59,7 @@ export function GrantDialog({ who = "" }: { who?: string }) {
       {role === "consumer" && input("groups", t.groups)}
       {role === "streams" && input("outputTopics", t.outputTopics, { required: false })}
       {role === "custom" && wish.resourceType !== "CLUSTER" && input("names", t.resourceName, { hint: t.namesHint })}
-      <Table rows={rules} rowKey={keyOf} columns={ruleColumns} empty={<Empty title={t.preview} />} />
+      <Table rows={rules} rowKey={keyOf} columns={ruleColumns} isStacked empty={<Empty title={t.preview} />} />
     </FormDialog>
   );
 }

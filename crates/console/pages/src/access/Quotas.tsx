@@ -23,6 +23,7 @@ import {
   toast,
   Visible,
 } from "../kit";
+import { userOf } from "./rules";
 import { t } from "./texts";
 
 type Limit = keyof typeof t.limits;
@@ -64,6 +65,7 @@ export function Quotas() {
     <List<Quota>
       url={api`/quotas`}
       rowKey={(quota) => JSON.stringify(quota.entity)}
+      isStacked
       filters={add}
       empty={
         <Empty title={t.noQuotas} icon="access">
@@ -117,10 +119,14 @@ function QuotaDialog({ existing }: { existing?: Quota }) {
   const [values, setValues] = useState(existing?.values ?? {});
   const parts = kind.split(",") as Kind[];
   const limits = LIMITS.filter((limit) => (limit === "connection_creation_rate") === (kind === "ip"));
-  // An empty input removes only a quota that the dialog has shown.
-  const changed = limits.filter((limit) => typeof values[limit] === "number" || existing?.values[limit] !== undefined);
+  // The other limits stay as they are, also if someone has changed them meanwhile.
+  const changed = limits.filter((limit) => (values[limit] ?? null) !== (existing?.values[limit] ?? null));
+  const nameOf = (part: Kind) => {
+    const typed = names[part]?.trim();
+    return typed ? (part === "user" ? userOf(typed) : typed) : null;
+  };
   const save = async () => {
-    const entity = existing?.entity ?? Object.fromEntries(parts.map((part) => [part, names[part]?.trim() || null]));
+    const entity = existing?.entity ?? Object.fromEntries(parts.map((part) => [part, nameOf(part)]));
     await send("PATCH", api`/quotas`, {
       entity,
       values: Object.fromEntries(changed.map((limit) => [limit, values[limit]])),

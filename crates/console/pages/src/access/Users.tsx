@@ -23,6 +23,7 @@ import {
   withQuery,
 } from "../kit";
 import { GrantDialog } from "./GrantDialog";
+import { userOf } from "./rules";
 import { t } from "./texts";
 
 interface User {
@@ -84,7 +85,7 @@ function UserMenu({ name }: { name: string }) {
   return (
     <Menu
       items={[
-        { title: t.showRights, onSelect: () => navigate(withQuery(ui`/access/acls`, { search: `User:${name}` })) },
+        { title: t.showRights, onSelect: () => navigate(withQuery(ui`/access/acls`, { principal: `User:${name}` })) },
         {
           title: t.grant,
           writes: true,
@@ -118,7 +119,7 @@ function PasswordDialog({ existing }: { existing?: string }) {
   const isNew = existing === undefined;
   const save = async () => {
     if (password !== again) throw new Error(t.passwordsDiffer);
-    await send(isNew ? "POST" : "PUT", api`/users`, { name: existing ?? name.trim(), password });
+    await send(isNew ? "POST" : "PUT", api`/users`, { name: existing ?? userOf(name), password });
     toast(t.saved);
   };
   return (

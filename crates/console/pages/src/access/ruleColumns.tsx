@@ -24,5 +24,5 @@ export const ruleColumns: Column<Rule>[] = [
   },
   { title: t.operations, cell: (rule) => rule.operations.join(", ") },
   { title: t.resource, sort: "resource_name", cell: (rule) => <Resource rule={rule} /> },
-  { title: t.host, sort: "host", cell: (rule) => <Visible text={rule.host} />, isMinor: true },
+  { title: t.host, sort: "host", cell: (rule) => <Visible text={rule.host} /> },
 ];

@@ -46,10 +46,15 @@ export function namesOf(list: string): string[] {
   return [...new Set(list.split(/[,，]/).map((name) => name.trim()))].filter(Boolean);
 }
 
-/** A name without a type is a user's. */
+/** The name of a user, who may have been given as a principal. */
+export function userOf(who: string): string {
+  return who.trim().replace(/^user:\s*/i, "");
+}
+
+/** A type is a capitalized word, as in `Group:ops`. Any other colon belongs to a user's name, as in `svc:billing`. */
 export function principalOf(who: string): string {
-  const name = who.trim().replace(/^user:\s*/i, "User:");
-  return /^\w+:/.test(name) ? name : `User:${name}`;
+  const isOtherType = /^(?!User:)[A-Z][a-z]+:/.test(who.trim());
+  return isOtherType ? who.trim() : `User:${userOf(who)}`;
 }
 
 export function keyOf(rule: Rule): string {

@@ -1,7 +1,7 @@
 // The console's own API for overview, brokers, topics, groups, transactions, search and reassignment.
 // Every path is below /api/clusters/{cluster_id}. Names in paths are encoded with encodeURIComponent.
 // An error is {"error_code", "message"} with an HTTP status. Sizes are bytes, times are milliseconds since 1970.
-// A figure is null if it is still loading or if the user may not see it.
+// A figure is null if it is still loading, if the user may not see it, or if a broker has not told its part.
 
 import type { Intent, Reason } from "../balancing/api";
 import type { Operation } from "../kit";
@@ -143,6 +143,8 @@ export interface BrokerRow {
   port: number | null;
   rack: string | null;
   online: boolean;
+  /** It is in the cluster, but does not respond. */
+  unreachable: boolean;
   /** Whether it is the active controller too. */
   /** Null if the user may not describe the quorum. */
   controller: boolean | null;

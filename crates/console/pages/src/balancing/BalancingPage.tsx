@@ -44,7 +44,7 @@ const columns: Column<BrokerStatus>[] = [
     title: common.state,
     cell: (row) => (
       <span class="row">
-        <StateBadges online={row.is_online} intent={row.state} />
+        <StateBadges online={row.has_responded} unreachable={row.is_online} intent={row.state} />
         {row.failed_directories.length > 0 && <Badge tone="bad">{t.failedDisk}</Badge>}
       </span>
     ),
@@ -52,7 +52,12 @@ const columns: Column<BrokerStatus>[] = [
   { title: t.rack, isMinor: true, cell: ({ rack }) => (rack ? <Visible text={rack} /> : "–") },
   { title: t.replicas, isNumber: true, cell: (row) => formatNumber(row.load.replicas) },
   { title: t.leaders, isNumber: true, cell: (row) => formatNumber(row.load.leaders) },
-  { title: t.stored, isNumber: true, isMinor: true, cell: (row) => formatBytes(row.load.bytes) },
+  {
+    title: t.stored,
+    isNumber: true,
+    isMinor: true,
+    cell: (row) => formatBytes(row.has_responded ? row.load.bytes : null),
+  },
   {
     title: t.disk,
     isNumber: true,

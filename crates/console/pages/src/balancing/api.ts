@@ -28,8 +28,10 @@ export interface BrokerStatus {
   address: string | null;
   rack: string | null;
   is_online: boolean;
+  /** If not, the bytes of its load are unknown. */
+  has_responded: boolean;
   /** Whether the node votes in the quorum. */
-  is_controller: boolean;
+  is_controller: boolean | null;
   state: Intent;
   load: BrokerLoad;
   lagging_replicas: number;

@@ -9,6 +9,7 @@ import {
   Card,
   type Column,
   common,
+  Empty,
   formatBytes,
   formatNumber,
   Loaded,
@@ -92,7 +93,14 @@ export function BrokerPage({ params }: PageProps) {
               <Stat label={t.version} value={broker.version ?? "–"} />
             </Stats>
             <Tabs tabs={tabs} current={tab} />
-            {tab === "disks" && <Table columns={diskColumns} rows={broker.log_dirs} rowKey={(row) => row.path} />}
+            {tab === "disks" && (
+              <Table
+                columns={diskColumns}
+                rows={broker.log_dirs}
+                rowKey={(row) => row.path}
+                empty={<Empty title={common.unknown} />}
+              />
+            )}
             {tab === "charts" && <HistoryChart kind="broker" name={id} />}
             {tab === "configs" && <Configs kind="broker" name={id} mayChange={may("alter_configs")} />}
             {tab === "versions" && <Versions broker={broker} />}

@@ -47,7 +47,7 @@ const columns: Column<BrokerRow>[] = [
     isMinor: true,
     cell: (row) => <span class={row.out_of_sync > 0 ? "bad" : ""}>{formatNumber(row.out_of_sync)}</span>,
   },
-  { title: t.size, sort: "size", isNumber: true, cell: (row) => formatBytes(row.size) },
+  { title: t.size, sort: "size", isNumber: true, isMinor: true, cell: (row) => formatBytes(row.size) },
   { title: t.disk, sort: "disk_usable", isMinor: true, cell: (broker) => <DiskUse {...broker} /> },
   { title: "", isNumber: true, cell: ({ id, intent }) => <Menu items={brokerActions(id, intent)} /> },
 ];

@@ -13,17 +13,19 @@ export function addressOf({ host, port }: BrokerRow): string {
 
 export function StateBadges({
   online,
+  unreachable,
   controller,
   intent,
 }: {
   online: boolean;
+  unreachable?: boolean;
   controller?: boolean | null;
   intent?: Intent;
 }) {
   const offlineTone = isInMaintenance(intent) ? "neutral" : "bad";
   return (
     <span class="row">
-      <Badge tone={online ? "good" : offlineTone}>{online ? t.online : t.offline}</Badge>
+      <Badge tone={online ? "good" : offlineTone}>{online ? t.online : unreachable ? t.unreachable : t.offline}</Badge>
       {controller && <Badge tone="info">{t.controller}</Badge>}
       {intent && <IntentBadge intent={intent} />}
     </span>

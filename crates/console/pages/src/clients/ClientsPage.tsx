@@ -55,7 +55,16 @@ function TwoLines({ first, second }: { first: ComponentChildren; second: string 
 
 function Total({ total, top, counts }: { total: number; top: string | null; counts: Record<string, number> }) {
   if (top === null) return <>–</>;
-  return <TwoLines first={formatNumber(total)} second={`${top} ${formatPercent((counts[top] ?? 0) / total)}`} />;
+  // The name of an error is long, and may break after each underscore.
+  const words = top.split(/(?<=_)/).flatMap((word, index) => [word, <wbr key={index} />]);
+  return (
+    <>
+      <div>{formatNumber(total)}</div>
+      <small class="muted most-frequent">
+        {words} {formatPercent((counts[top] ?? 0) / total)}
+      </small>
+    </>
+  );
 }
 
 /** The table is wide, so it leaves out a figure that no client has. */
@@ -81,6 +90,11 @@ const COLUMNS: Column<Client>[] = [
     sort: "user",
     cell: (client) => <TwoLines first={<Visible text={client.user || "–"} />} second={client.address} />,
   },
+  {
+    ...figure("errors", t.errors, t.errorsHint),
+    cell: (client) => <Total total={client.errors} top={client.top_error} counts={client.errors_by_name} />,
+  },
+  figure("failed_logins", t.failedLogins, t.failedLoginsHint),
   figure("connections", t.open, t.openHint),
   figure("new_connections", t.opened, t.openedHint),
   {
@@ -91,11 +105,6 @@ const COLUMNS: Column<Client>[] = [
   figure("bytes_out", t.bytesOut, undefined, formatBytes),
   figure("producer_ids", t.producerIds, t.producerIdsHint),
   figure("throttled_ms", t.throttled, t.throttledHint, formatDuration),
-  figure("failed_logins", t.failedLogins, t.failedLoginsHint),
-  {
-    ...figure("errors", t.errors, t.errorsHint),
-    cell: (client) => <Total total={client.errors} top={client.top_error} counts={client.errors_by_name} />,
-  },
 ];
 
 function missingBrokers(list: Listed<Client> & { missing?: Record<string, string> }) {
@@ -113,16 +122,19 @@ export function ClientsPage() {
   const options = [["", t.eachClient] as const, ...Object.entries(t.groupings)];
   return (
     <Page title={t.clients} hint={t.hint}>
-      <List
-        url={withQuery(api`/clients`, { by })}
-        columns={COLUMNS}
-        rowKey={(client) => [client.user, client.client_id, client.software, client.address].join("\t")}
-        searchHint={t.search}
-        filters={<Select aria-label={t.groupBy} value={by} onChange={setBy} options={options} />}
-        notices={missingBrokers}
-        refreshMs={10_000}
-        empty={<Empty title={t.none} icon="clients" />}
-      />
+      <div class="clients">
+        <List
+          isStacked
+          url={withQuery(api`/clients`, { by })}
+          columns={COLUMNS}
+          rowKey={(client) => [client.user, client.client_id, client.software, client.address].join("\t")}
+          searchHint={t.search}
+          filters={<Select aria-label={t.groupBy} value={by} onChange={setBy} options={options} />}
+          notices={missingBrokers}
+          refreshMs={10_000}
+          empty={<Empty title={t.none} icon="clients" />}
+        />
+      </div>
     </Page>
   );
 }

@@ -14,6 +14,7 @@ import {
   formatBytes,
   formatDuration,
   List,
+  Notice,
   Select,
   send,
   showDialog,
@@ -45,6 +46,12 @@ function meaning(name: string, value: string | null): string | undefined {
   if ((number === -1 && name.includes("retention")) || number >= 2 ** 62) return t.unlimited;
   if (number < 1000) return undefined;
   return isDuration ? formatDuration(number) : formatBytes(number);
+}
+
+/** Whether the new value of a retention keeps less than the old one. A negative value is no limit of its own. */
+function isShorter({ name, value: old }: ConfigRow, value = ""): boolean {
+  if (!/^(log\.)?retention\.(ms|bytes)$/.test(name) || !/^\d+$/.test(value) || old === null) return false;
+  return Number(old) < 0 || Number(value) < Number(old);
 }
 
 function Value({ config, value }: { config: ConfigRow; value: string | null }) {
@@ -102,7 +109,9 @@ function ChangeConfig({ owner, config }: { owner: Owner; config: ConfigRow }) {
   const size = units.find(([name]) => name === unit)?.[1];
   const value = size === undefined ? number : fromUnit(number, size);
   const titleOf = (name = "") => t.units[name] ?? name;
+  const lacksUnit = units.length > 0 && size === undefined && Number(number) > 0 && number !== config.value;
   const save = async () => {
+    if (lacksUnit && !isDefault) throw new Error(t.whichUnit(number));
     if (value === undefined) throw new Error(t.notWhole(titleOf(units[0]?.[0])));
     const url = v3`/${`${owner.kind}s`}/${owner.name}/configs/${config.name}`;
     await (isDefault ? send("DELETE", url) : send("PUT", url, { value }));
@@ -122,17 +131,25 @@ function ChangeConfig({ owner, config }: { owner: Owner; config: ConfigRow }) {
             <TextInput {...input} type={config.sensitive ? "password" : "text"} />
           )}
         </Field>
-        {size !== undefined && (
-          <Field label={t.unit} hint={value && /^\d+$/.test(value) && `${config.name}=${value}`}>
+        {units.length > 0 && (
+          <Field label={t.unit} hint={size !== undefined && value && /^\d+$/.test(value) && `${config.name}=${value}`}>
             <Select
               value={unit}
               disabled={isDefault}
               onChange={(name) => setTyped([number, name])}
-              options={units.map(([name]) => [name, titleOf(name)])}
+              options={[
+                ...(unit ? [] : [["", t.chooseUnit] as const]),
+                ...units.map(([name]) => [name, titleOf(name)] as const),
+              ]}
             />
           </Field>
         )}
       </div>
+      {!lacksUnit && isShorter(config, value) && (
+        <Notice tone="warn">
+          {t.deletes(meaning(config.name, value ?? null) ?? `${value} ${titleOf(units[0]?.[0])}`)}
+        </Notice>
+      )}
       {config.source === owner.kind && <Checkbox label={t.useDefault} value={isDefault} onChange={setDefault} />}
     </FormDialog>
   );

@@ -15,10 +15,11 @@ export function unitsOf(config: string): Unit[] {
   return config.endsWith(".ms") ? DURATIONS : config.endsWith(".bytes") ? SIZES : [];
 }
 
-/** The value in the largest unit that divides it. */
+/** The value in the largest unit that divides it. A value such as -1 or the largest number suggests no unit, so it has none. */
 export function inUnit(value: string, units: Unit[]): [number: string, unit: string] {
-  const unit = /^[1-9]\d*$/.test(value) ? units.findLast(([, size]) => BigInt(value) % size === 0n) : undefined;
-  return unit ? [String(BigInt(value) / unit[1]), unit[0]] : [value, units[0]?.[0] ?? ""];
+  const isAmount = /^[1-9]\d*$/.test(value) && Number(value) < 2 ** 62;
+  const unit = isAmount ? units.findLast(([, size]) => BigInt(value) % size === 0n) : undefined;
+  return unit ? [String(BigInt(value) / unit[1]), unit[0]] : [value, ""];
 }
 
 /** Undefined if the result is no whole number. Any other text, such as -1 for no limit, stays as it is. */

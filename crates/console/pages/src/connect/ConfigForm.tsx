@@ -19,7 +19,17 @@ import {
 import type { Config } from "./api";
 import { type Entry, entryOf } from "./catalog";
 import { ProposalNotice, useConverters } from "./converters";
-import { type Check, type Draft, draftText, parseDraft, type Test, useCheck } from "./draft";
+import {
+  type Check,
+  type Draft,
+  draftText,
+  HIDDEN,
+  parseDraft,
+  type Test,
+  typedSecrets,
+  useCheck,
+  withKeysOf,
+} from "./draft";
 import { usePlugins } from "./Gallery";
 import { Keys } from "./Keys";
 import { Texts } from "./parts";
@@ -42,6 +52,8 @@ export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: 
   const [json, setJson] = useState<{ text: string; fault?: string } | undefined>(
     initial["connector.class"] ? undefined : { text: "" },
   );
+  // The JSON has HIDDEN in place of these values.
+  const [secrets, setSecrets] = useState<Config>({});
   const [test, setTest] = useState<Test>();
   const [wasSubmitted, setSubmitted] = useState(false);
   const { config } = draft;
@@ -73,13 +85,22 @@ export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: 
       const parsed = parseDraft(text);
       if (connector !== undefined && parsed.initial_state !== undefined)
         throw new Error(t.outsideConfig("initial_state"));
-      setDraft(connector === undefined ? parsed : { config: { name: connector, ...parsed.config } });
+      const kept = Object.keys(secrets).filter((key) => parsed.config[key] === HIDDEN);
+      const config = withKeysOf(parsed.config, secrets, kept);
+      setDraft(connector === undefined ? { ...parsed, config } : { config: { name: connector, ...config } });
       setJson({ text });
     } catch (error) {
       setJson({ text, fault: messageOf(error) });
     }
   };
-  const show = (view: string) => setJson(view === "json" ? (json ?? { text: draftText(draft) }) : undefined);
+  const show = (view: string) => {
+    if (view !== "json") return setJson(undefined);
+    if (json) return;
+    const typed = typedSecrets(config, initial, check.keys);
+    const masks = Object.fromEntries(Object.keys(typed).map((key) => [key, HIDDEN]));
+    setSecrets(typed);
+    setJson({ text: draftText({ ...draft, config: { ...config, ...masks } }) });
+  };
   const isSampling = isProposing && /[^\s,]/.test(config.topics ?? "") && proposal === undefined;
   const views = [
     ["form", t.form],
@@ -89,7 +110,7 @@ export function ConfigForm({ connector, initial, onPlugin, onSubmit, ...form }: 
     <Form {...form} disabled={plugin === "" || json?.fault !== undefined || isSampling} onSubmit={submit}>
       <div class="toolbar">
         <Segments label={t.view} value={json ? "json" : "form"} options={views} onChange={show} />
-        {connector !== undefined && <span class="muted">{t.hiddenHint}</span>}
+        {(connector !== undefined || Object.keys(secrets).length > 0) && <span class="muted">{t.hiddenHint}</span>}
       </div>
       <Card>
         {json ? (

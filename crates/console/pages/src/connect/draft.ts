@@ -7,6 +7,7 @@ import type { CheckedKey, Config } from "./api";
 import { t } from "./texts";
 
 const PAUSE_MS = 400;
+export const HIDDEN = "[hidden]";
 
 export interface Draft {
   config: Config;
@@ -15,6 +16,27 @@ export interface Draft {
 
 export function draftText({ config: { name, ...config }, initial_state }: Draft): string {
   return JSON.stringify({ name, config, initial_state }, null, 2);
+}
+
+/** The secrets that the user has typed: the passwords, and the new values of keys that were hidden. */
+export function typedSecrets(config: Config, initial: Config, keys: CheckedKey[]): Config {
+  const passwords = keys.flatMap(({ definition }) => (definition?.kind === "PASSWORD" ? [definition.name] : []));
+  const isSecret = (key: string) => passwords.includes(key) || initial[key] === HIDDEN;
+  // A variable such as ${file:…} only says where a secret is.
+  return Object.fromEntries(
+    Object.entries(config).filter(([key, value]) => isSecret(key) && !/^\$\{[^{}]*\}$/.test(value)),
+  );
+}
+
+/** The keys that the two configs do not have alike. */
+export function changedKeys(from: Config, to: Config): string[] {
+  return Object.keys({ ...from, ...to }).filter((key) => from[key] !== to[key]);
+}
+
+/** `config` with these keys as `source` has or lacks them. */
+export function withKeysOf(config: Config, source: Config, keys: string[]): Config {
+  const kept = Object.entries(config).filter(([key]) => !keys.includes(key));
+  return Object.fromEntries([...kept, ...Object.entries(source).filter(([key]) => keys.includes(key))]);
 }
 
 function scalar(key: string, value: Json): string {

@@ -15,6 +15,7 @@ import {
   FormDialog,
   formatNumber,
   formatRate,
+  get,
   Joined,
   List,
   Loaded,
@@ -28,10 +29,12 @@ import {
   useQuery,
   Visible,
 } from "../kit";
+import type { Message } from "../messages/api";
 import { MessageList } from "../messages/MessageList";
 import { useReader } from "../messages/reader";
 import type { Config, Connector, Offset, Task } from "./api";
 import { ConfigForm } from "./ConfigForm";
+import { changedKeys, withKeysOf } from "./draft";
 import { Ago, StateBadge } from "./parts";
 import { t } from "./texts";
 
@@ -131,22 +134,11 @@ export function ConfigTab({ connector: { name }, mayControl }: TabProps) {
   const url = api`/connectors/${name}/config`;
   const load = useLoad<Config>(url);
   const [isEditing, setEditing] = useQuery("edit");
-  const save = async ({ config }: { config: Config }) => {
-    await send("PUT", url, config);
-    toast(t.saved);
-    setEditing("");
-  };
   return (
     <Loaded load={load}>
       {(config) =>
         isEditing && mayControl ? (
-          <ConfigForm
-            connector={name}
-            initial={config}
-            submit={common.save}
-            onSubmit={save}
-            onCancel={() => setEditing("")}
-          />
+          <EditConfig name={name} url={url} initial={config} onEnd={() => setEditing("")} />
         ) : (
           <>
             <div class="toolbar">
@@ -160,6 +152,25 @@ export function ConfigTab({ connector: { name }, mayControl }: TabProps) {
       }
     </Loaded>
   );
+}
+
+/** Saves only the keys that the user has changed, so that what others have changed meanwhile stays. */
+function EditConfig({ name, url, initial, onEnd }: { name: string; url: string; initial: Config; onEnd: () => void }) {
+  const [opened] = useState(initial);
+  // The values of others that the user has been told about, and may now replace.
+  const [seen, setSeen] = useState(initial);
+  const save = async ({ config }: { config: Config }) => {
+    const current = await get<Config>(url);
+    const own = changedKeys(opened, config);
+    const conflicts = own.filter((key) => current[key] !== seen[key] && current[key] !== config[key]);
+    setSeen(withKeysOf(seen, current, conflicts));
+    if (conflicts.length > 0)
+      throw new Error(t.changedMeanwhile(conflicts.map((key) => `${key}=${current[key] ?? ""}`)));
+    await send("PUT", url, withKeysOf(current, config, own));
+    toast(t.saved);
+    onEnd();
+  };
+  return <ConfigForm connector={name} initial={opened} submit={common.save} onSubmit={save} onCancel={onEnd} />;
 }
 
 export function OffsetsTab({ connector: { name, own_state }, mayControl }: TabProps) {
@@ -231,6 +242,15 @@ export function DeadLettersTab({ connector }: TabProps) {
   );
 }
 
+const reasonColumn: Column<Message> = {
+  title: t.reason,
+  cell: ({ headers }) => {
+    // A record that has failed before has the headers of each failure, the newest last.
+    const reason = headers.findLast(({ name }) => name === "__connect.errors.exception.message")?.value;
+    return <div class="reason">{reason ? <Visible text={reason.text + (reason.is_cut ? "…" : "")} /> : "–"}</div>;
+  },
+};
+
 /** Connectors can share a topic. Only the context headers tell their letters apart. */
 function DeadLetters({ topic, connector: { name, has_context_headers } }: { topic: string; connector: Connector }) {
   const [round, setRound] = useState(0);
@@ -240,11 +260,17 @@ function DeadLetters({ topic, connector: { name, has_context_headers } }: { topi
     <>
       <div class="toolbar">
         <TopicLink topic={topic} />
-        <span class="muted">{has_context_headers ? t.reasonInHeaders : t.noContextHeaders}</span>
+        {!has_context_headers && <span class="muted">{t.noContextHeaders}</span>}
         <span class="spacer" />
         <Button kind="quiet" icon="refresh" label={t.refresh} onClick={() => setRound(round + 1)} />
       </div>
-      <MessageList reader={reader} empty={<Empty title={t.noDeadLetters} />} />
+      <div class="dead-letters">
+        <MessageList
+          reader={reader}
+          extraColumn={has_context_headers ? reasonColumn : undefined}
+          empty={<Empty title={t.noDeadLetters} />}
+        />
+      </div>
     </>
   );
 }

@@ -7,7 +7,7 @@ import { t } from "./texts";
 const TONES = { active: "good", idle: "neutral", slow: "warn", lagging: "bad" } as const;
 
 export function StatusBadge({ status }: Pick<GroupRow, "status">) {
-  return status && <Badge tone={TONES[status]}>{t.statuses[status]}</Badge>;
+  return status ? <Badge tone={TONES[status]}>{t.statuses[status]}</Badge> : <Badge>{common.unknown}</Badge>;
 }
 
 export const groupColumns = {

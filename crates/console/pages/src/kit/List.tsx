@@ -18,9 +18,11 @@ export interface Listed<Row> {
   total: number;
   /** Why rows are missing. */
   omission?: string;
+  /** The server refuses to export the list, because a file could not say that rows are missing. */
+  is_incomplete?: boolean;
 }
 
-interface ListProps<Row> extends Pick<TableProps<Row>, "columns" | "rowKey" | "empty">, LoadOptions {
+interface ListProps<Row> extends Pick<TableProps<Row>, "columns" | "rowKey" | "empty" | "isStacked">, LoadOptions {
   /** The list's address in the API, with the page's own filters. */
   url: string;
   defaultSort?: string;
@@ -54,9 +56,11 @@ export function List<Row>(props: ListProps<Row>) {
         <SearchBox value={search} onChange={(text) => change("search", text)} placeholder={props.searchHint} />
         {props.filters}
         <span class="spacer" />
-        <LinkButton kind="quiet" icon="download" href={withQuery(url, { format: "csv" })} download="">
-          {common.exportCsv}
-        </LinkButton>
+        {!load.data?.is_incomplete && (
+          <LinkButton kind="quiet" icon="download" href={withQuery(url, { format: "csv" })} download="">
+            {common.exportCsv}
+          </LinkButton>
+        )}
       </div>
       <Loaded load={load}>
         {({ items, total, omission }) => (
@@ -67,7 +71,8 @@ export function List<Row>(props: ListProps<Row>) {
               columns={props.columns}
               rowKey={props.rowKey}
               rows={items}
-              empty={empty}
+              empty={omission === undefined ? empty : <Empty title={common.noneKnown} />}
+              isStacked={props.isStacked}
               sort={sort}
               onSort={(field) => change("sort", field)}
             />

@@ -28,6 +28,8 @@ export interface TableProps<Row> {
   /** A field, with `-` before it for descending order. */
   sort?: string;
   onSort?: (sort: string) => void;
+  /** On a narrow screen, each row becomes a block with all its columns. For a table that can spare none. */
+  isStacked?: boolean;
 }
 
 function classOf<Row>(column: Column<Row>): string {
@@ -51,11 +53,11 @@ function Heading<Row>({ column, sort, onSort }: { column: Column<Row> } & Pick<T
   );
 }
 
-export function Table<Row>({ columns: offered, rows, rowKey, empty, sort, onSort }: TableProps<Row>) {
+export function Table<Row>({ columns: offered, rows, rowKey, empty, sort, onSort, isStacked }: TableProps<Row>) {
   if (rows.length === 0) return <div class="table">{empty ?? <Empty title={common.nothing} />}</div>;
   const columns = offered.filter(({ appliesTo }) => !appliesTo || rows.some(appliesTo));
   return (
-    <div class="table">
+    <div class={isStacked ? "table stacked" : "table"}>
       <table>
         <thead>
           <tr>
@@ -68,7 +70,7 @@ export function Table<Row>({ columns: offered, rows, rowKey, empty, sort, onSort
           {rows.map((row) => (
             <tr key={rowKey(row)}>
               {columns.map((column, index) => (
-                <td key={index} class={classOf(column)}>
+                <td key={index} class={classOf(column)} data-title={isStacked ? column.title : undefined}>
                   {column.cell(row)}
                 </td>
               ))}

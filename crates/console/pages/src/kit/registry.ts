@@ -37,6 +37,9 @@ export interface TopicTabProps {
   isCopy: boolean;
   /** What the user may do with the topic. */
   operations: Operation[];
+  partitionCount: number;
+  /** Grows when the page has emptied the topic or added partitions, so that a list of messages is read again. */
+  changes: number;
 }
 
 export const pages: { pattern: string; component: ComponentType<PageProps> }[] = [];

@@ -6,30 +6,26 @@ import { ProduceForm } from "./ProduceForm";
 import { type Reader, useReader } from "./reader";
 import { t } from "./texts";
 
-export function ProduceTab({ topic, operations }: TopicTabProps) {
+export function ProduceTab(props: TopicTabProps) {
   // A user who may only write would get a refusal of the list, and take it for one of the message.
-  return operations.includes("read") ? <FormAndList topic={topic} /> : <Form topic={topic} />;
+  return props.operations.includes("read") ? <FormAndList {...props} /> : <Form {...props} />;
 }
 
-function FormAndList({ topic }: { topic: string }) {
-  const reader = useReader(topic, { from: "live" });
+function FormAndList(props: TopicTabProps) {
+  const reader = useReader(props.topic, { from: "live" }, props.changes);
   return (
     <div class="stack">
-      <Form topic={topic} reader={reader} />
+      <Form {...props} reader={reader} />
       <MessageList reader={reader} />
     </div>
   );
 }
 
-function Form({ topic, reader }: { topic: string; reader?: Reader }) {
+function Form({ topic, partitionCount, reader }: TopicTabProps & { reader?: Reader }) {
   if (isReadOnly()) return <Notice>{t.readOnly}</Notice>;
   return (
     <Card>
-      <ProduceForm
-        topic={topic}
-        partitionCount={reader?.start?.partition_count}
-        onSent={() => reader?.isRunning || reader?.run()}
-      />
+      <ProduceForm topic={topic} partitionCount={partitionCount} onSent={() => reader?.isRunning || reader?.run()} />
     </Card>
   );
 }

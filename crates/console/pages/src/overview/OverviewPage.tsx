@@ -86,7 +86,10 @@ function FirstSteps() {
 
 function Figures({ overview }: { overview: Overview }) {
   const { brokers_online, brokers_total, controller, groups, disk_usable } = overview;
-  const isBrokerMissing = overview.findings.some((finding) => finding.kind === "brokers_offline");
+  const isBrokerMissing = overview.findings.some(
+    ({ kind }) => kind === "brokers_offline" || kind === "brokers_unreachable",
+  );
+  const shown = (figure: number | null, text: string) => (figure === null && !overview.loading ? common.unknown : text);
   return (
     <Stats>
       <Stat
@@ -110,7 +113,7 @@ function Figures({ overview }: { overview: Overview }) {
       />
       <Stat
         label={t.lag}
-        value={formatCompact(overview.lag)}
+        value={shown(overview.lag, formatCompact(overview.lag))}
         detail={groups !== null && t.groups(groups)}
         href={ui`/groups`}
       />
@@ -118,7 +121,7 @@ function Figures({ overview }: { overview: Overview }) {
       {may("describe") && (
         <Stat
           label={t.stored}
-          value={formatBytes(overview.size)}
+          value={shown(overview.size, formatBytes(overview.size))}
           detail={disk_usable !== null && t.diskFree(formatBytes(disk_usable))}
           href={withQuery(ui`/topics`, { sort: "-size" })}
         />
@@ -144,7 +147,7 @@ function Rankings({ overview }: { overview: Overview }) {
           rows={overview.lagging_groups}
           rowKey={(group) => group.id}
           columns={[groupColumns.id, groupColumns.status, groupColumns.lag]}
-          empty={<Empty title={t.noLag} icon="good" />}
+          empty={overview.lag === null ? <Empty title={common.noneKnown} /> : <Empty title={t.noLag} icon="good" />}
         />
       </Card>
     </div>

@@ -40,20 +40,18 @@ const columns: Column<Letter>[] = [
   {
     title: t.time,
     sort: "time_ms",
-    isMinor: true,
-    cell: (letter) => <time class="whole">{formatTime(letter.time_ms)}</time>,
+    cell: (letter) => <time>{formatTime(letter.time_ms)}</time>,
   },
-  { title: common.topic, sort: "topic", isMinor: true, cell: (letter) => <TopicLink topic={letter.topic} /> },
-  { title: common.partition, sort: "partition", isNumber: true, isMinor: true, cell: (letter) => letter.partition },
+  { title: common.topic, sort: "topic", cell: (letter) => <TopicLink topic={letter.topic} /> },
+  { title: common.partition, sort: "partition", isNumber: true, cell: (letter) => letter.partition },
   { title: common.offset, sort: "offset", isNumber: true, cell: (letter) => letter.offset },
   {
     title: t.deliveries,
     sort: "deliveries",
     isNumber: true,
-    isMinor: true,
     cell: (letter) => formatNumber(letter.deliveries),
   },
-  { title: t.reason, sort: "reason", isMinor: true, cell: (letter) => <Visible text={letter.reason} /> },
+  { title: t.reason, sort: "reason", cell: (letter) => <Visible text={letter.reason} /> },
   { title: common.state, sort: "state", cell: ({ state }) => <Badge tone={TONES[state]}>{t.states[state]}</Badge> },
 ];
 
@@ -141,6 +139,7 @@ export function DeadLettersTab({ queue: { id, dead_letter_topic: topic } }: { qu
       <List
         url={withQuery(url, { unsent })}
         refreshMs={0}
+        isStacked
         columns={[...columns, { title: "", isNumber: true, cell: buttons }]}
         rowKey={(letter) => letter.id}
         filters={tools}

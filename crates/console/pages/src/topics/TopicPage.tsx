@@ -1,5 +1,6 @@
 // One topic: its figures, and the tabs that the folders have registered.
 
+import { useState } from "preact/hooks";
 import type { Topic } from "../api/cluster";
 import {
   api,
@@ -39,6 +40,7 @@ function mayOpen(tab: string, topic: Topic | undefined): boolean {
 
 export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
   const load = useLoad<Topic>(api`/topics/${name}`);
+  const [changes, setChanges] = useState(0);
   const isCopy = Boolean(load.data?.mirror);
   const offered = topicTabs.filter(({ id }) => !(isCopy && id === "produce") && (id === tab || mayOpen(id, load.data)));
   const current = offered.find(({ id }) => id === tab) ?? offered[0];
@@ -50,7 +52,9 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
       {load.data.tiered && <Badge>{t.tiered}</Badge>}
     </>
   );
-  const actions = load.data && <Menu title={common.actions} items={topicActions(load.data)} />;
+  const actions = load.data && (
+    <Menu title={common.actions} items={topicActions(load.data, () => setChanges((count) => count + 1))} />
+  );
   return (
     <Page title={name} parent={{ title: common.topics, href: ui`/topics` }} badges={badges} actions={actions}>
       <Loaded load={load}>
@@ -73,7 +77,16 @@ export function TopicPage({ params: { topic: name = "", tab } }: PageProps) {
             <Figures topic={topic} />
             {topic.remote_size !== null && <TieredFigures topic={topic} />}
             <Tabs tabs={tabs} current={current?.id ?? ""} />
-            {current && <current.component key={name} topic={name} isCopy={isCopy} operations={topic.operations} />}
+            {current && (
+              <current.component
+                key={name}
+                topic={name}
+                isCopy={isCopy}
+                operations={topic.operations}
+                partitionCount={topic.partitions}
+                changes={changes}
+              />
+            )}
           </>
         )}
       </Loaded>

@@ -27,7 +27,8 @@ import { CloneTopic } from "./CreateTopic";
 import { OwnerNotice, useOwner } from "./owners";
 import { t } from "./texts";
 
-export function topicActions(topic: TopicRow): MenuItem[] {
+/** `onChange` is called when the records or the partitions have changed. */
+export function topicActions(topic: TopicRow, onChange?: () => void): MenuItem[] {
   const allows = (operation: Operation) => topic.operations.includes(operation);
   // Other actions than the first two would destroy the offsets of groups or the state of transactions.
   const isOrdinary = !topic.internal;
@@ -39,7 +40,10 @@ export function topicActions(topic: TopicRow): MenuItem[] {
       onSelect: () => showDialog(<ChangeFactor topic={topic} />),
     },
     takesRecords &&
-      allows("alter") && { title: t.addPartitions, onSelect: () => showDialog(<AddPartitions topic={topic} />) },
+      allows("alter") && {
+        title: t.addPartitions,
+        onSelect: () => showDialog(<AddPartitions topic={topic} onChange={onChange} />),
+      },
     isOrdinary &&
       allows("describe_configs") &&
       (allows("create") || may("create")) && {
@@ -47,7 +51,11 @@ export function topicActions(topic: TopicRow): MenuItem[] {
         onSelect: () => showDialog(<CloneTopic topic={topic} />),
       },
     takesRecords &&
-      allows("delete") && { title: t.empty, isDanger: true, onSelect: () => showDialog(<EmptyTopic topic={topic} />) },
+      allows("delete") && {
+        title: t.empty,
+        isDanger: true,
+        onSelect: () => showDialog(<EmptyTopic topic={topic} onChange={onChange} />),
+      },
     isOrdinary &&
       allows("delete") && {
         title: common.delete,
@@ -58,12 +66,18 @@ export function topicActions(topic: TopicRow): MenuItem[] {
   return items.filter((item) => item !== false).map((item) => ({ ...item, writes: true }));
 }
 
-function AddPartitions({ topic }: { topic: TopicRow }) {
+interface ChangeProps {
+  topic: TopicRow;
+  onChange?: () => void;
+}
+
+function AddPartitions({ topic, onChange }: ChangeProps) {
   const [count, setCount] = useState<number | null>(topic.partitions + 1);
   const { owner } = useOwner(topic);
   const add = async () => {
     await send("PATCH", v3`/topics/${topic.name}`, { partitions_count: count });
     toast(t.added(count ?? 0));
+    onChange?.();
   };
   return (
     <FormDialog title={t.addPartitions} submit={t.addPartitions} onSubmit={add}>
@@ -104,9 +118,10 @@ function Destroy({ title, topic, warning, onSubmit }: DestroyProps) {
   );
 }
 
-function EmptyTopic({ topic }: { topic: TopicRow }) {
+function EmptyTopic({ topic, onChange }: ChangeProps) {
   const empty = async () => {
     const { records, failed } = await send<Emptied>("POST", api`/topics/${topic.name}/empty`, {});
+    onChange?.();
     if (failed[0]) throw new Error(t.notEmptied(failed.length, failed[0].message));
     toast(t.emptied(records));
   };

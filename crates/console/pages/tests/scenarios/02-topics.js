@@ -30,6 +30,32 @@ async function hideTopicsOfServices(cluster, user) {
   await link.waitFor({ state: "detached" });
 }
 
+/** The tab that is open shows what an action of the page has changed. */
+async function changeUnderOpenTabs(cluster, user, act) {
+  await cluster.createTopic("drafts", "--partitions 1 --config retention.ms=-1");
+  await user.go("/topics/drafts/produce");
+  await act("Add partitions");
+  await user.submit("Add partitions");
+  await user.main.locator('input[type="number"][max="1"]').waitFor();
+  await cluster.produce("drafts", [["k", "first draft"]]);
+  await user.tab("Messages");
+  await user.see("first draft");
+  await act("Empty");
+  await user.confirm("drafts", "Empty topic");
+  await user.miss("first draft");
+
+  await user.tab("Settings");
+  await user.press("Edit", user.row("retention.ms"));
+  await user.fill("Value", "30");
+  await user.press("Save");
+  await user.see("Choose the unit of 30.");
+  await user.choose("Unit", "days");
+  await user.see("Records beyond 30 days will be deleted.");
+  await user.look("topic-retention");
+  await user.submit("Save");
+  await user.figure("Retention", "30 days");
+}
+
 export default async function ({ cluster, visit }) {
   const described = (topic, pattern) =>
     until(`${pattern} in ${topic}`, async () =>
@@ -105,6 +131,7 @@ export default async function ({ cluster, visit }) {
   const offsets = (time) => cluster.tool(`kafka-get-offsets --topic invoices --time ${time}`);
   assert.equal(await offsets("earliest"), await offsets("latest"));
 
+  await changeUnderOpenTabs(cluster, user, act);
   await hideTopicsOfServices(cluster, user);
   await deleteTopicsOfServices(cluster, user);
   await user.go("/topics/invoices-copy");

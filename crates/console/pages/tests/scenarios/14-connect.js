@@ -93,6 +93,13 @@ async function testConnection(user) {
     "topic.prefix": "p",
   };
   for (const [key, value] of Object.entries({ name: "shop", ...values })) await user.fill(key, value);
+  await user.fill("database.password", SECRET);
+  await user.press("JSON");
+  const json = await user.page.getByLabel("The connector as JSON").inputValue();
+  assert.equal(JSON.parse(json).config["database.password"], "[hidden]");
+  await user.fill("The connector as JSON", `${json} `);
+  await user.press("Form");
+  assert.equal(await user.page.getByLabel("database.password", { exact: true }).inputValue(), SECRET);
   await user.see(/Connect finds \d+ problem/);
   await Promise.all([once(refusing, "connection"), user.press("Test the connection")]);
   await user.look("connector-test");
@@ -136,6 +143,22 @@ async function mend(user) {
   await user.fill("The connector as JSON", JSON.stringify({ ...config, ...letters }));
   await user.press("Save");
   await user.row("errors.tolerance", "all").waitFor();
+}
+
+/** Someone else changes two keys while the form is open, and the user changes one of them. */
+async function saveAfterOthers(user, connect) {
+  await user.go("/connectors/entries/config?edit=true");
+  await user.press("JSON");
+  const json = await user.page.getByLabel("The connector as JSON").inputValue();
+  await user.fill("The connector as JSON", JSON.stringify({ ...JSON.parse(json).config, "batch.size": "30" }));
+  const body = JSON.stringify({ "batch.size": "20", comment: "theirs" });
+  const headers = { "Content-Type": "application/json" };
+  assert.ok((await fetch(`${connect}/connectors/entries/config`, { method: "PATCH", headers, body })).ok);
+  await user.press("Save");
+  await user.see("Someone else has changed this meanwhile: batch.size=20.");
+  await user.press("Save");
+  await user.row("batch.size", "30").waitFor();
+  await user.row("comment", "theirs").waitFor();
 }
 
 async function stopAndReset(user, asked) {
@@ -213,10 +236,12 @@ export default async function ({ cluster, visit }) {
   await user.figure("Lag", "0");
   await user.tab("Dead letter queue");
   await user.see(BROKEN, user.page.getByRole("table"));
+  await user.seeWhole(/JSON|Json/, user.main.locator(".reason"));
   await user.look("connector-dead-letters");
   await stopAndReset(user, asked);
   await createSinkInForm(user, cluster);
   await testConnection(user);
+  await saveAfterOthers(user, connect);
   await user.open("Connectors");
   await user.follow(SINK);
 

@@ -68,6 +68,7 @@ async function resendLetters(user, cluster, worker) {
   await user.press("Read again");
   await letter("4", "Resent").waitFor();
   await user.figure("Dead letters", "2");
+  await user.seeWhole("Offset rejected by client.");
   await user.look("queue-dead-letters");
   assert.match(await user.download(() => user.follow("Export CSV")), /,parcels-to-pack,0,4,1,.*,resent,/);
   await user.press("Resend all");

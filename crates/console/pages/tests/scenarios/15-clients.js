@@ -28,6 +28,7 @@ export default async function ({ cluster, visit }) {
   const row = user.row("60").filter({ hasText: "<b>churn\\t-*" });
   await user.see("Metadata 100%", row);
   await user.see("INVALID_TOPIC_EXCEPTION 100%", row);
+  await user.seeWhole("INVALID_TOPIC_EXCEPTION 100%");
   await user.look("clients");
 
   await user.fill("Search clients", "churn -59");
