@@ -59,7 +59,11 @@ impl Recorder {
         entries.extend(sample.groups.iter().map(|it| (Series::Group(&it.id).key(), [known(it.lag); 2])));
         let brokers = sample.brokers_online.len() - sample.brokers_unreachable;
         let health = [sample.under_replicated_partitions as f32, sample.offline_partitions as f32];
-        entries.push((Series::Traffic.key(), traffic));
+        // A gap is better than a drop that has not happened.
+        entries.push((
+            Series::Traffic.key(),
+            if sample.brokers_unreachable > 0 { [f32::NAN; 2] } else { traffic },
+        ));
         entries.push((Series::Consumers.key(), [brokers as f32, known(sample.lag)]));
         entries.push((Series::Health.key(), health));
         Frame::new(now_ms, entries)
@@ -70,6 +74,16 @@ impl Recorder {
 mod tests {
     use super::*;
     use crate::cluster::TopicSample;
+
+    #[test]
+    fn a_broker_that_does_not_respond_leaves_gaps() {
+        let mut recorder = Recorder::new(Arc::new(History::new("unused".as_ref(), "")));
+        let sample = Sample { brokers_online: vec![1, 2], brokers_unreachable: 1, ..Sample::default() };
+        let frame = recorder.frame(60_000, &sample, Processes::new());
+        let [brokers, lag] = frame.get(Series::Consumers.key());
+        assert_eq!(brokers, 1.0);
+        assert!(lag.is_nan() && frame.get(Series::Traffic.key()).iter().all(|value| value.is_nan()));
+    }
 
     #[test]
     fn a_rate_needs_two_samples_of_the_same_topic() {
