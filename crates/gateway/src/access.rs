@@ -73,20 +73,22 @@ impl Access {
         })
     }
 
-    /// Whether the cluster allows the caller to write to at least one of these topics. They need not exist.
-    pub fn may_write_one_of<'a>(&'a self, topics: &'a [&'a str]) -> BoxFuture<'a, Result<bool, ApiError>> {
+    /// Whether the cluster allows the caller this operation on a topic. The topic need not exist.
+    pub fn may_on_topic<'a>(
+        &'a self,
+        operation: AclOperation,
+        topic: &'a str,
+    ) -> BoxFuture<'a, Result<bool, ApiError>> {
         Box::pin(async move {
-            let topic =
-                |name: &&str| MetadataRequestTopic { name: Some((*name).into()), ..Default::default() };
             let request = MetadataRequest {
-                topics: Some(topics.iter().map(topic).collect()),
+                topics: Some(vec![MetadataRequestTopic { name: Some(topic.into()), ..Default::default() }]),
                 allow_auto_topic_creation: false,
                 include_topic_authorized_operations: true,
                 ..Default::default()
             };
             // Without a right to describe the topic, the operations are `i32::MIN`, which has no such bit.
             let topics = self.admin().call(&request).await?.topics;
-            Ok(topics.iter().any(|one| one.topic_authorized_operations & 1 << AclOperation::Write as i8 != 0))
+            Ok(topics.iter().any(|topic| topic.topic_authorized_operations & 1 << operation as i8 != 0))
         })
     }
 

@@ -66,7 +66,7 @@ impl Access {
             return Ok(());
         }
         let right = match own_topic {
-            Some(topic) if self.may_write_one_of(&[topic]).await? => return Ok(()),
+            Some(topic) if self.may_on_topic(AclOperation::Write, topic).await? => return Ok(()),
             Some(topic) => format!("to write to the topic {topic}"),
             None => "Alter on the cluster".to_owned(),
         };

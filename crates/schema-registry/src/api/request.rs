@@ -6,7 +6,7 @@ use gateway::ApiError;
 use percent_encoding::percent_decode_str;
 use serde::de::DeserializeOwned;
 
-use crate::subject::{self, DEFAULT_CONTEXT};
+use crate::subject::DEFAULT_CONTEXT;
 
 /// The most JSON values in a body. The schema in it is one string.
 const VALUES_MAX: usize = 300_000;
@@ -72,14 +72,6 @@ impl Request {
     pub fn is_quick(&self) -> bool {
         let is_one_thing = matches!(self.segments.as_slice(), [_, _, _, ..] | []) && self.segments.len() < 6;
         self.method == Method::GET && is_one_thing && self.text("format").is_none()
-    }
-
-    /// The subject to which this request adds a version.
-    pub fn registers_in(&self) -> Option<String> {
-        match (&self.method, self.path().as_slice()) {
-            (&Method::POST, ["subjects", name, "versions"]) => Some(subject::resolve(&self.context, name)),
-            _ => None,
-        }
     }
 
     pub fn all(&self, name: &str) -> impl Iterator<Item = &str> {

@@ -172,6 +172,31 @@ fn the_cluster_checks_logins_and_rights() {
     assert_eq!(force("admin")["version"], 2);
     assert_eq!(register("ann", "other-key")["error_code"], 40301);
     assert_eq!(send_as(Some("bob"), &registry, "/subjects", None), json!(["orders-value", "other-value"]));
+
+    let level = json!({"compatibility": "FULL"});
+    let changes = [
+        ("PUT", "/config/orders-value", Some(level.clone())),
+        ("DELETE", "/config/orders-value", None),
+        ("DELETE", "/subjects/orders-value", None),
+    ];
+    let is_denied = |user, (method, path, body): (&str, &str, Option<Value>)| {
+        send(method, Some(user), &registry, path, body)["error_code"] == 40301
+    };
+    let owner =
+        Acl::allow("User:bob", AclOperation::All, ResourcePattern::prefixed(ResourceType::Topic, "ord"));
+    runtime.block_on(async { Admin::new(node.cluster().await).create_acls(&[owner]).await.unwrap() });
+    for change in changes {
+        assert!(is_denied("ann", change.clone()) && !is_denied("bob", change.clone()), "{change:?}");
+    }
+    assert_eq!(send_as(Some("bob"), &registry, "/subjects", None), json!(["other-value"]));
+    for change in [
+        ("DELETE", "/subjects/orders-value?permanent=true", None),
+        ("DELETE", "/subjects/other-value", None),
+        ("PUT", "/config/orders-value", Some(json!({"alias": "other-value"}))),
+        ("PUT", "/config", Some(level)),
+    ] {
+        assert!(is_denied("bob", change.clone()), "{change:?}");
+    }
 }
 
 #[test]

@@ -38,6 +38,9 @@ fn grant(text: &str) -> Option<String> {
     let needs = if let Some(topics) = right.strip_prefix("to write to the topic ") {
         let scope = if topics.contains(" or ") { "" } else { "That right allows changes to all subjects. " };
         format!("{scope}{}", Resource::Topic.needs(&["Write"], topics.split(' ').next()))
+    } else if let Some((operation @ ("Delete" | "AlterConfigs"), topics)) = right.split_once(" on the topic ")
+    {
+        Resource::Topic.needs(&[operation], topics.split(',').next())
     } else {
         let named = right.split_once(" on the cluster")?.0.replace('_', "");
         let operation = ["Describe", "DescribeConfigs", "Alter"]
