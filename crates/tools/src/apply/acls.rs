@@ -6,10 +6,11 @@ use client::{
     Acl, AclFilter, AclOperation, AclPermission, Admin, Error, ErrorCode, PatternType, ResourcePattern,
     ResourceType,
 };
-use cluster_jobs::permissions;
+use cluster_jobs::{access_rules, permissions};
 use serde_json::{Value, json};
 use text::Fault;
 
+use super::plan::{Action, Change};
 use super::resource::{Id, Resource, Resources};
 use super::yaml::Node;
 use crate::ToolExit;
@@ -133,7 +134,28 @@ pub async fn read(admin: &Admin, needs_authorizer: bool) -> Result<Resources, To
             Err(ToolExit::error("the cluster has no authorizer. Set authorizer.class.name on its nodes"))
         }
         Err(Error::Broker(ErrorCode::SecurityDisabled, _)) => Ok(Resources::new()),
+        Err(error @ Error::Broker(ErrorCode::ClusterAuthorizationFailed, _)) => {
+            Err(ToolExit::error(format!(
+                "{}\nAs in Kafka, the right to read or change ACLs cannot be limited to a prefix. Without it, keep the ACLs \
+             in a file of their own, which an administrator applies.",
+                crate::own_command::explained(error, "acls", "--list", None)
+            )))
+        }
         acls => Ok(acls?.into_iter().map(|acl| (Id::Acl(acl), Resource::default())).collect()),
+    }
+}
+
+/// Refuses the new ACLs that could never apply. Those that exist stay valid in a file, because an export has them.
+pub async fn check_new(admin: &Admin, changes: &mut [Change]) {
+    let mut new = Vec::from_iter(changes.iter_mut().filter(|change| change.action == Action::Create));
+    // One call for all tells whether any is refused, with at most one look at the nodes' plugins.
+    if access_rules::check_acls(admin, new.iter().filter_map(|change| change.id.acl())).await.is_ok() {
+        return;
+    }
+    for change in &mut new {
+        if let Err(error) = access_rules::check_acls(admin, change.id.acl()).await {
+            change.fail(error.to_string());
+        }
     }
 }
 

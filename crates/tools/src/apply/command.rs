@@ -9,7 +9,7 @@ use super::plan::{Action, Change, Scope};
 use super::protection::Protection;
 use super::resource::{Kind, Lists, Resources};
 use super::target::Target;
-use super::{file, report, yaml};
+use super::{file, report, sources, yaml};
 use crate::connecting::{self, block_on};
 use crate::dead_letters::setup;
 use crate::options::{CommandLine, Parsed, flag, text};
@@ -17,18 +17,23 @@ use crate::output::say;
 use crate::{ToolExit, services};
 
 const CONFIGS: &str = "configs";
+/// The exit code of `--check` for a difference. An error has 1.
+const DRIFT: u8 = 2;
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "apply",
-    about: "Makes a cluster match a file.",
+    about: "Makes a cluster match files.",
     options: &[
-        text("file", "file", "The file, or - for standard input."),
+        text("file", "file", "A file, a directory, or - for standard input. Can be repeated."),
+        text("var-file", "file", "YAML or JSON with the values for ${var.NAME}. Can be repeated."),
+        text("var", "name=value", "The value for one ${var.NAME}. Can be repeated."),
         flag("dry-run", "Shows and checks the changes, and makes none."),
+        flag("check", "Only compares, and exits with 2 if the cluster differs from the files."),
         flag("create-only", "Creates what is missing, and leaves the rest as it is."),
         text(
             "delete",
             "kind,…",
-            "Deletes what the file does not list: topics, users, quotas, acls, schemas, connectors, configs.",
+            "Deletes what the files own and do not list: topics, users, quotas, groups, acls, schemas, connectors, configs.",
         ),
         text("export", "kind,…", "Prints a file for the cluster, without secrets (default: all kinds).")
             .optional(),
@@ -44,6 +49,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "cluster.yaml --dry-run",
         "cluster.yaml",
         "cluster.yaml --delete acls,configs",
+        "shop/ --var-file prod.yaml --delete topics --check",
         "- <<< 'topics: [{name: orders, partitions: 6, config: {retention.ms: 7d}}]'",
     ],
 };
@@ -56,7 +62,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     if parsed.has("export") {
         crate::jobs::refuse_options(
             parsed,
-            &["file", "dry-run", "create-only", "delete", "upgrade-feature"],
+            &["file", "var-file", "var", "dry-run", "check", "create-only", "delete", "upgrade-feature"],
             "with --export, which prints a file",
         )?;
         return block_on(export(parsed));
@@ -64,23 +70,28 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     if parsed.has("create-only") {
         crate::jobs::refuse_options(parsed, &["delete"], "with --create-only")?;
     }
-    let path = parsed
-        .value("file")?
-        .ok_or_else(|| ToolExit::error("barnabas apply: FILE is missing (see --help)"))?;
+    let paths = parsed.values("file");
+    if paths.is_empty() {
+        return Err(ToolExit::error("barnabas apply: FILE is missing (see --help)"));
+    }
     let mut deleted = words(parsed, "delete");
     let deletes_configs = deleted.remove(CONFIGS);
-    let scope = Scope { only_creates: parsed.has("create-only"), deletes: kinds(&deleted)?, deletes_configs };
-    if scope.deletes.contains(&Kind::Groups) {
-        return Err(ToolExit::error(
-            "A file has only the configs of groups. To delete a group, use: barnabas groups delete",
-        ));
-    }
-    let lists = file::load(path, parsed.has("delete"))?;
-    if let Some(key) = scope.deletes.iter().find(|kind| !lists.contains_key(kind)).map(|kind| kind.key()) {
+    let deletes = kinds(&deleted)?;
+    let variables = sources::variables(&parsed.values("var-file"), &parsed.values("var"))?;
+    let file::Files { lists, prefixes, .. } = sources::load(&paths, variables, parsed.has("delete"))?;
+    for &kind in &deletes {
+        let place = match prefixes.is_empty() {
+            true if !lists.contains_key(&kind) => "the file",
+            false if !prefixes.has_list_of(kind) => "a file with a prefix",
+            _ => continue,
+        };
         return Err(ToolExit::error(format!(
-            "{path}: --delete {key} needs a list of {key} in the file. Nothing was changed."
+            "{}: --delete {key} needs a list of {key} in {place}. Nothing was changed.",
+            paths.join(", "),
+            key = kind.key()
         )));
     }
+    let scope = Scope { only_creates: parsed.has("create-only"), deletes, deletes_configs, prefixes };
     block_on(apply(parsed, &lists, scope))
 }
 
@@ -113,40 +124,29 @@ async fn apply(parsed: &Parsed, lists: &Lists, scope: Scope) -> Result<(), ToolE
     let mut target = connect(parsed, scope).await?;
     if parsed.has("delete") {
         target.protection =
-            Protection::for_deletion(&target.admin, target.caller().as_deref(), lists, &target.scope.deletes)
-                .await?;
+            Protection::for_deletion(&target.admin, target.caller().as_deref(), lists, &target.scope).await?;
     }
-    // Connectors that the file does not list keep running, and need their topics.
-    if target.scope.deletes.contains(&Kind::Topics)
-        && !target.scope.deletes.contains(&Kind::Connectors)
-        && target.find_service(Kind::Connectors).await?
-    {
-        let running = target.read(Kind::Connectors, &Resources::new(), true).await?;
-        target.protection.add_named_by(&running);
-    }
+    let connect_error = protect_topics_of_connectors(&mut target).await?;
     let mut changes = target.plan(lists).await?;
-    let mut errors = errors_of(&changes);
-    // A template without its values produces such a file, and records cannot be brought back.
-    let deletes_topic = |change: &Change| change.action == Action::Delete && change.id.kind() == Kind::Topics;
-    if changes.iter().any(deletes_topic) && lists[&Kind::Topics].is_empty() {
-        errors.push("The file lists no topic. To delete all topics, use: barnabas topics delete".to_owned());
+    // A comparison alone needs no right to change anything.
+    let only_compares = parsed.has("check") && !parsed.has("dry-run");
+    if !only_compares {
+        target.check(&mut changes).await;
     }
-    if changes.iter().any(deletes_topic)
-        && !target.find_service(Kind::Connectors).await?
-        && let Some(topic) = target.protection.connect_topics.first()
-    {
-        errors.push(format!(
-            "Kafka Connect has the topic {topic}, so connectors may use the topics to delete. Name a worker with \
-             --connect-url, or use: barnabas topics delete. {}",
-            target.why_missing(Kind::Connectors)
-        ));
+    let mut errors = errors_of(&changes);
+    let deleted_topics = Vec::from_iter(
+        changes.iter().filter(|change| change.action == Action::Delete && change.id.kind() == Kind::Topics),
+    );
+    if !deleted_topics.is_empty() {
+        errors.extend(files_without_topics(&deleted_topics, &lists[&Kind::Topics], &target.scope));
+        errors.extend(connect_error);
     }
     if !parsed.has("json") {
         for line in changes.iter().flat_map(report::lines) {
             say!("{line}");
         }
     }
-    let is_dry_run = parsed.has("dry-run");
+    let is_dry_run = parsed.has("dry-run") || only_compares;
     if errors.is_empty() && !is_dry_run && changes.iter().any(|change| change.upgrades_feature) {
         errors.extend(
             setup::require_consent(parsed.has(setup::UPGRADE_OPTION.name)).err().map(ToolExit::into_message),
@@ -162,17 +162,65 @@ async fn apply(parsed: &Parsed, lists: &Lists, scope: Scope) -> Result<(), ToolE
     for error in &errors {
         eprintln!("ERROR {}", error.replace(char::is_control, " "));
     }
+    let differences = changes.iter().filter(|change| change.is_difference()).count();
     if parsed.has("json") {
-        let differences = changes.iter().filter(|change| change.is_difference()).count();
         let changes: Value = changes.iter().map(report::json).collect();
         say!(
             "{:#}",
             json!({ "dry_run": is_dry_run, "differences": differences, "changes": changes, "errors": errors })
         );
+    } else if only_compares && errors.is_empty() {
+        say!("{}", report::drift(&changes));
     } else {
         say!("{}", report::summary(&changes, is_dry_run, !errors.is_empty()));
     }
-    if errors.is_empty() { Ok(()) } else { Err(ToolExit::Code(1)) }
+    if !errors.is_empty() {
+        return Err(ToolExit::Code(1));
+    }
+    if parsed.has("check") && differences > 0 { Err(ToolExit::Code(DRIFT)) } else { Ok(()) }
+}
+
+/// Connectors that the run does not delete keep running, and need their topics. Returns the error for the deletion of a
+/// topic, if the connectors are not known.
+async fn protect_topics_of_connectors(target: &mut Target) -> Result<Option<String>, ToolExit> {
+    if !target.scope.deletes.contains(&Kind::Topics) {
+        return Ok(None);
+    }
+    // To read connectors takes a right on the cluster, and a team may delete its own topics without one.
+    let has_prefix = !target.scope.prefixes.is_empty();
+    let is_excused = |reason: &str| has_prefix && services::denials::is_about_access(reason);
+    if !target.find_service(Kind::Connectors).await? {
+        let reason = target.why_missing(Kind::Connectors);
+        if is_excused(reason) {
+            return Ok(None);
+        }
+        return Ok(target.protection.connect_topics.first().map(|topic| {
+            format!(
+                "Kafka Connect has the topic {topic}, so connectors may use the topics to delete. Name a worker with \
+                 --connect-url, or use: barnabas topics delete. {reason}"
+            )
+        }));
+    }
+    match target.read(Kind::Connectors, &Resources::new(), true).await {
+        Ok(mut running) => {
+            running.retain(|id, _| !target.scope.may_delete(id));
+            target.protection.add_named_by(&running);
+        }
+        Err(ToolExit::Error(reason)) if is_excused(&reason) => {}
+        Err(stop) => return Err(stop),
+    }
+    Ok(None)
+}
+
+/// A template without its values produces such a file, and records cannot be brought back.
+fn files_without_topics(deleted: &[&Change], listed: &Resources, scope: &Scope) -> Vec<String> {
+    let owners = BTreeSet::from_iter(deleted.iter().map(|change| scope.prefixes.owner(&change.id)));
+    let with_topics = BTreeSet::from_iter(listed.keys().map(|id| scope.prefixes.owner(id)));
+    let error = |owner: &Option<&str>| {
+        let file = owner.unwrap_or("The file");
+        format!("{file} lists no topic. To delete all its topics, use: barnabas topics delete")
+    };
+    owners.difference(&with_topics).map(error).collect()
 }
 
 fn errors_of(changes: &[Change]) -> Vec<String> {
@@ -183,7 +231,7 @@ async fn export(parsed: &Parsed) -> Result<(), ToolExit> {
     let named = kinds(&words(parsed, "export"))?;
     let mut target = connect(parsed, Scope::default()).await?;
     // A caller who may not read the configs of brokers gets a few more topics, which does no harm.
-    let protection = Protection::read(&target.admin).await.unwrap_or_default();
+    let protection = Protection::read(&target.admin, true).await.unwrap_or_default();
     let mut lists = Lists::new();
     for kind in Kind::ALL.into_iter().filter(|kind| named.is_empty() || named.contains(kind)) {
         if !target.find_service(kind).await? && named.is_empty() {

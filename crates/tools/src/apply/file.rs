@@ -1,17 +1,15 @@
-//! Reads and checks a whole file, with the variables and files that it names, and writes one.
+//! Checks the text of each file and joins their lists, and writes a file.
 
-use std::io::Read;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use text::Fault;
 
+use super::prefixes::{self, Prefixes};
 use super::resource::{Id, Kind, Lists, Resources};
+use super::variables::{self, Variables};
 use super::yaml::{self, Content, Node};
 use super::{acls, connectors, foreign, groups, quotas, schemas, topics, users};
-use crate::ToolExit;
-
-const FILE_BYTES_MAX: u64 = 32 << 20;
 
 pub enum Source<'a> {
     Variable(&'a str),
@@ -21,88 +19,97 @@ pub enum Source<'a> {
 /// Returns the text of a source, or why it cannot be read.
 pub type ReadSource<'a> = &'a dyn Fn(Source<'_>) -> Result<String, String>;
 
-/// `path` may be `-` for standard input.
-pub fn load(path: &str, must_be_complete: bool) -> Result<Lists, ToolExit> {
-    let text = if path == "-" { read_text(std::io::stdin()) } else { read_file(Path::new(path)) };
-    let text = text.map_err(ToolExit::Error)?;
-    let directory = Path::new(path).parent().unwrap_or(Path::new(""));
-    let read = |source: Source<'_>| match source {
-        Source::File(name) => read_file(&directory.join(name)),
-        Source::Variable(name) => {
-            std::env::var(name).map_err(|_| format!("the variable {name} is not set, or not UTF-8"))
+/// What all files of a run list together.
+#[derive(Default)]
+pub struct Files {
+    pub lists: Lists,
+    pub prefixes: Prefixes,
+    variables: Variables,
+    /// The path and the line of each resource.
+    places: BTreeMap<Id, (String, usize)>,
+    /// The topics that groups name for their dead letters.
+    dead_letter_topics: BTreeSet<Id>,
+}
+
+impl Files {
+    pub fn new(variables: Variables) -> Files {
+        Files { variables, ..Files::default() }
+    }
+
+    pub fn add(&mut self, path: &str, text: &str, read: ReadSource<'_>) -> Result<(), Fault> {
+        let documents = yaml::documents(text)?;
+        documents.iter().try_for_each(foreign::refuse)?;
+        let mut root = yaml::only_document(documents)?;
+        // As in Compose files, these keys are a place for anchors.
+        if let Content::Map(entries) = &mut root.content {
+            entries.retain(|key, _| !key.starts_with("x-"));
         }
-    };
-    let lists = parse(&text, &read).map_err(|fault| ToolExit::error(format!("{path}: {fault}")))?;
-    if must_be_complete && !yaml::is_complete(&text) {
-        return Err(ToolExit::error(format!(
-            "{path}: with --delete, a YAML file must end with a line of three dots (...), which shows that it was not \
-             cut off. Nothing was changed."
-        )));
-    }
-    Ok(lists)
-}
-
-fn read_file(path: &Path) -> Result<String, String> {
-    let file = std::fs::File::open(path).map_err(|error| error.to_string());
-    file.and_then(read_text).map_err(|reason| format!("{}: {reason}", path.display()))
-}
-
-fn read_text(input: impl Read) -> Result<String, String> {
-    let mut bytes = Vec::new();
-    input.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
-    if bytes.len() as u64 > FILE_BYTES_MAX {
-        return Err(format!("the file is larger than {} MiB", FILE_BYTES_MAX >> 20));
-    }
-    text::decode(&bytes).map_err(|fault| fault.to_string())
-}
-
-pub fn parse(text: &str, read: ReadSource<'_>) -> Result<Lists, Fault> {
-    let documents = yaml::documents(text)?;
-    documents.iter().try_for_each(foreign::refuse)?;
-    let mut root = yaml::only_document(documents)?;
-    // As in Compose files, these keys are a place for anchors.
-    if let Content::Map(entries) = &mut root.content {
-        entries.retain(|key, _| !key.starts_with("x-"));
-    }
-    root.check_keys(&Kind::ALL.map(Kind::key))?;
-    let mut lists = Lists::new();
-    for kind in Kind::ALL {
-        let Some(list) = root.get(kind.key()) else { continue };
-        match &list.content {
-            Content::Null => {}
-            Content::List(items) => drop(lists.insert(kind, parse_list(kind, items, read)?)),
-            _ => return Err(list.fault("expected a list, in which each item begins with a dash")),
-        }
-    }
-    groups::enable_listed_topics(&mut lists);
-    Ok(lists)
-}
-
-fn parse_list(kind: Kind, items: &[Node], read: ReadSource<'_>) -> Result<Resources, Fault> {
-    let mut resources = Resources::new();
-    let mut names = std::collections::BTreeMap::new();
-    for item in items {
-        let (id, resource) = match kind {
-            Kind::Topics => topics::parse(item)?,
-            Kind::Users => users::parse(item, read)?,
-            Kind::Quotas => quotas::parse(item)?,
-            Kind::Groups => groups::parse(item)?,
-            Kind::Schemas => schemas::parse(item, read)?,
-            Kind::Connectors => connectors::parse(item, read)?,
-            // Items that overlap do not contradict each other.
-            Kind::Acls => {
-                resources.extend(acls::parse(item)?);
-                continue;
+        self.variables.fill(&mut root)?;
+        let mut lists = BTreeMap::new();
+        for kind in Kind::ALL {
+            let Some(list) = root.get(kind.key()) else { continue };
+            match &list.content {
+                Content::Null => {}
+                Content::List(items) => _ = lists.insert(kind, items),
+                _ => return Err(list.fault("expected a list, in which each item begins with a dash")),
             }
-        };
-        // Brokers refuse two topics that differ only in these characters.
-        let unique = if kind == Kind::Topics { Id::Topic(id.name().replace('.', "_")) } else { id.clone() };
-        if let Some(line) = names.insert(unique, item.line) {
-            return Err(item.fault(format!("{id} collides with the one in line {line}")));
         }
-        resources.insert(id, resource);
+        let prefix = root.get(prefixes::KEY);
+        if let Some(node) = prefix
+            && root.entries()?.values().all(|node| node.text().is_ok())
+        {
+            return Err(node.fault(
+                "a file owns its prefix only for the lists that it has. Add one, such as topics: []. If the file \
+                 holds variables, move it out of the directory",
+            ));
+        }
+        root.check_keys(&[&Kind::ALL.map(Kind::key)[..], &[prefixes::KEY]].concat())?;
+        let kinds = lists.keys().copied().collect();
+        let own = prefix.map(|node| self.prefixes.add(path, node, &kinds)).transpose()?.unwrap_or_default();
+        for (kind, items) in lists {
+            self.lists.entry(kind).or_default();
+            for item in items {
+                let resources = parse_item(kind, item, read)?;
+                for id in resources.keys() {
+                    own.refuse_outside(id).map_err(|reason| item.fault(reason))?;
+                    self.refuse_twice(id, path, item)?;
+                }
+                let topics = resources.values().filter_map(|group| groups::dead_letter_topic(&group.fields));
+                self.dead_letter_topics.extend(topics.map(|name| Id::Topic(name.to_owned())));
+                self.lists.entry(kind).or_default().extend(resources);
+            }
+        }
+        groups::enable_listed_topics(&self.dead_letter_topics, &mut self.lists);
+        Ok(())
     }
-    Ok(resources)
+
+    fn refuse_twice(&mut self, id: &Id, path: &str, item: &Node) -> Result<(), Fault> {
+        let unique = match id {
+            // Items that overlap do not contradict each other.
+            Id::Acl(_) => return Ok(()),
+            // Brokers refuse two topics that differ only in these characters.
+            Id::Topic(name) => Id::Topic(name.replace('.', "_")),
+            _ => id.clone(),
+        };
+        let Some((other, line)) = self.places.insert(unique, (path.to_owned(), item.line)) else {
+            return Ok(());
+        };
+        let file = if other == path { String::new() } else { format!(" of {other}") };
+        Err(item.fault(format!("{id} collides with the one in line {line}{file}")))
+    }
+}
+
+fn parse_item(kind: Kind, item: &Node, read: ReadSource<'_>) -> Result<Resources, Fault> {
+    let entry = match kind {
+        Kind::Topics => topics::parse(item)?,
+        Kind::Users => users::parse(item, read)?,
+        Kind::Quotas => quotas::parse(item)?,
+        Kind::Groups => groups::parse(item)?,
+        Kind::Schemas => schemas::parse(item, read)?,
+        Kind::Connectors => connectors::parse(item, read)?,
+        Kind::Acls => return acls::parse(item),
+    };
+    Ok(Resources::from([entry]))
 }
 
 /// The value of `{env: NAME}` or `{file: PATH}`, without the line break at its end.
@@ -138,5 +145,6 @@ pub fn export(lists: &Lists) -> Value {
         }
         file[kind.key()] = items.into();
     }
-    file
+    // JSON escapes no character of these, so this reaches every key and value.
+    file.to_string().replace(variables::START, variables::ESCAPED_START).parse().unwrap_or(file)
 }

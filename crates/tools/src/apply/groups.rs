@@ -1,21 +1,24 @@
 //! Groups. Their fields are their own configs. A topic for dead letters brings the steps that it needs along.
 
-use client::{Admin, ConfigChange, ConfigResource, Error, ErrorCode, Properties};
+use std::collections::BTreeSet;
+
+use client::{Admin, Error, ErrorCode, Properties};
 use cluster_jobs::permissions;
 use metadata::configs::group::{DEAD_LETTER_TOPIC, DEAD_LETTER_TOPIC_ENABLE};
 use serde_json::{Value, json};
 use text::Fault;
 
-use super::plan::Change;
+use super::plan::{Change, record, select};
+use super::prefixes::Prefixes;
 use super::resource::{Id, Kind, Lists, Resource, Resources};
 use super::topics::canonical;
 use super::yaml::Node;
+use crate::batches::{self, ConfigChanges, GROUP};
 use crate::dead_letters::setup::{self, Step};
 use crate::own_command::{explained, for_caller};
 use crate::{ToolExit, configs, units};
 
-/// The resource type of a group in requests for configs, and the source of its own configs.
-const GROUP: i8 = 32;
+/// The source of a group's own configs.
 const OWN_CONFIG: i8 = 8;
 /// The key in a file that stands for `DEAD_LETTER_TOPIC`.
 const DEAD_LETTERS: &str = "deadLetterTopic";
@@ -34,7 +37,8 @@ pub fn parse(item: &Node) -> Result<(Id, Resource), Fault> {
     {
         return Err(node.fault(format!("give either {DEAD_LETTERS} or the config {DEAD_LETTER_TOPIC}")));
     }
-    if fields.is_empty() {
+    // With `--delete configs`, an empty config removes the last one.
+    if fields.is_empty() && item.get("config").is_none() {
         return Err(item.fault(format!("a group needs {DEAD_LETTERS} or a config")));
     }
     Ok((Id::Group(name.to_owned()), fields.into()))
@@ -45,13 +49,9 @@ pub fn dead_letter_topic(fields: &Properties) -> Option<&str> {
 }
 
 /// Gives the listed topics the config that their groups need, or `--delete configs` would remove it.
-pub fn enable_listed_topics(lists: &mut Lists) {
-    let groups = lists.get(&Kind::Groups).into_iter().flat_map(Resources::values);
-    let ids = Vec::from_iter(
-        groups.filter_map(|group| Some(Id::Topic(dead_letter_topic(&group.fields)?.to_owned()))),
-    );
-    for id in ids {
-        if let Some(topic) = lists.get_mut(&Kind::Topics).and_then(|topics| topics.get_mut(&id)) {
+pub fn enable_listed_topics(dead_letter_topics: &BTreeSet<Id>, lists: &mut Lists) {
+    for id in dead_letter_topics {
+        if let Some(topic) = lists.get_mut(&Kind::Topics).and_then(|topics| topics.get_mut(id)) {
             topic.fields.insert(DEAD_LETTER_TOPIC_ENABLE.to_owned(), "true".to_owned());
         }
     }
@@ -61,19 +61,35 @@ pub fn export(name: &str, resource: &Resource) -> Value {
     json!({ "name": name, "config": resource.fields })
 }
 
-/// The groups that have configs.
-pub async fn read_all(admin: &Admin) -> Result<Resources, Error> {
-    match configs::resources(admin, GROUP).await {
+/// The groups that have configs, and that the prefixes own.
+pub async fn read_all(admin: &Admin, prefixes: &Prefixes) -> Result<Resources, Error> {
+    let mut names = match configs::resources(admin, GROUP).await {
         // The broker is older than share groups.
-        Err(Error::Unwritable(_)) => Ok(Resources::new()),
-        Err(error) => Err(explained(error, "configs", "--describe", None)),
-        Ok(names) => own_configs(admin, &names).await,
-    }
+        Err(Error::Unwritable(_)) => return Ok(Resources::new()),
+        // A team can still list the groups that have members or offsets.
+        Err(Error::Broker(ErrorCode::ClusterAuthorizationFailed, _)) if !prefixes.is_empty() => {
+            let groups = crate::consumer_groups::list_groups(admin, &[], &[]).await?;
+            groups.into_iter().map(|group| group.group_id).collect()
+        }
+        outcome => outcome.map_err(|error| explained(error, "configs", "--describe", None))?,
+    };
+    names.retain(|name| prefixes.owns(&Id::Group(name.clone())));
+    own_configs(admin, &names).await
 }
 
-/// A group's topic for dead letters counts as unset until it can take them.
-pub async fn read(admin: &Admin, wanted: &Resources) -> Result<Resources, ToolExit> {
-    let mut found = own_configs(admin, &Vec::from_iter(wanted.keys().map(Id::name))).await?;
+/// A group's topic for dead letters counts as unset until it can take them. With `all`, it adds those of `read_all`.
+pub async fn read(
+    admin: &Admin,
+    wanted: &Resources,
+    all: bool,
+    prefixes: &Prefixes,
+) -> Result<Resources, ToolExit> {
+    let mut found = if all { read_all(admin, prefixes).await? } else { Resources::new() };
+    found.extend(own_configs(admin, &Vec::from_iter(wanted.keys().map(Id::name))).await?);
+    // A group without configs is nothing to create.
+    for (id, _) in wanted.iter().filter(|(_, group)| group.fields.is_empty()) {
+        found.entry(id.clone()).or_default();
+    }
     for (id, group) in &mut found {
         if let Some(topic) = wanted.get(id).and_then(|group| dead_letter_topic(&group.fields))
             && dead_letter_topic(&group.fields) == Some(topic)
@@ -86,6 +102,9 @@ pub async fn read(admin: &Admin, wanted: &Resources) -> Result<Resources, ToolEx
 }
 
 async fn own_configs(admin: &Admin, names: &[String]) -> Result<Resources, Error> {
+    if names.is_empty() {
+        return Ok(Resources::new());
+    }
     let results = admin.configs(GROUP, names, false).await;
     // The error does not say which group is denied.
     if results.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::GroupAuthorizationFailed)) {
@@ -108,7 +127,7 @@ async fn own_configs(admin: &Admin, names: &[String]) -> Result<Resources, Error
 }
 
 /// Notes the further steps in the change.
-pub async fn check(admin: &Admin, name: &str, change: &mut Change) -> Result<(), ToolExit> {
+pub async fn check(admin: &Admin, change: &mut Change) -> Result<(), ToolExit> {
     if let Some(topic) = new_dead_letter_topic(change) {
         setup::check_name(admin, topic).await?;
         let steps = setup::missing_steps(admin, topic).await?;
@@ -120,10 +139,25 @@ pub async fn check(admin: &Admin, name: &str, change: &mut Change) -> Result<(),
         change.note = (!notes.is_empty()).then(|| notes.join("; "));
         change.upgrades_feature = steps.contains(&Step::UpgradeFeature);
     }
-    Ok(write_configs(admin, name, change, true).await?)
+    Ok(())
 }
 
-pub async fn write(admin: &Admin, name: &str, change: &Change) -> Result<(), ToolExit> {
+pub async fn write(admin: &Admin, changes: &mut [&mut Change], validate_only: bool) {
+    if !validate_only {
+        for change in changes.iter_mut() {
+            if let Err(stop) = take_steps(admin, change).await {
+                change.fail(stop.into_message());
+            }
+        }
+    }
+    let mut ready = select(changes, |_| true);
+    let groups: Vec<ConfigChanges<'_>> =
+        ready.iter().map(|change| (change.id.name(), change.fields().collect())).collect();
+    let outcomes = batches::alter_configs(admin, GROUP, &groups, validate_only).await;
+    record(&mut ready, outcomes, |error, name| needing(error, "AlterConfigs", name));
+}
+
+async fn take_steps(admin: &Admin, change: &Change) -> Result<(), ToolExit> {
     if let Some(topic) = new_dead_letter_topic(change) {
         // An earlier change may have taken some of the steps.
         for step in setup::missing_steps(admin, topic).await? {
@@ -132,22 +166,11 @@ pub async fn write(admin: &Admin, name: &str, change: &Change) -> Result<(), Too
             }
         }
     }
-    Ok(write_configs(admin, name, change, false).await?)
+    Ok(())
 }
 
 fn new_dead_letter_topic(change: &Change) -> Option<&str> {
     dead_letter_topic(&change.new).filter(|topic| dead_letter_topic(&change.old) != Some(topic))
-}
-
-async fn write_configs(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), Error> {
-    let set_or_delete = |(key, value): (&str, Option<&str>)| {
-        value.map_or(ConfigChange::delete(key), |value| ConfigChange::set(key, value))
-    };
-    let changes = Vec::from_iter(change.fields().map(set_or_delete));
-    let outcome =
-        configs::alter_or_validate(admin, &ConfigResource::Group(name.to_owned()), &changes, validate_only)
-            .await;
-    outcome.map_err(|error| needing(error, "AlterConfigs", name))
 }
 
 fn needing(error: Error, operation: &str, group: &str) -> Error {

@@ -2,13 +2,18 @@
 
 use std::collections::BTreeSet;
 
-use client::{PatternType, Properties, ResourceType};
+use client::{Error, Properties};
 use serde::Serialize;
 use settings::secrets::HIDDEN;
 
+use super::prefixes::Prefixes;
 use super::protection::Protection;
 use super::resource::{Id, Kind, Resource, Resources};
 use super::{schemas, topics};
+use crate::ToolExit;
+use crate::batches::Outcome;
+
+const INSIDE_WORD: &str = "the prefix ends inside a word of its name, so it may be another team's";
 
 /// What a run may do besides creating.
 #[derive(Default)]
@@ -16,6 +21,14 @@ pub struct Scope {
     pub only_creates: bool,
     pub deletes: BTreeSet<Kind>,
     pub deletes_configs: bool,
+    pub prefixes: Prefixes,
+}
+
+impl Scope {
+    /// Whether the run deletes the resource, unless a file lists it or it is protected.
+    pub fn may_delete(&self, id: &Id) -> bool {
+        self.deletes.contains(&id.kind()) && self.prefixes.owns(id)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -90,6 +103,22 @@ impl Change {
     }
 }
 
+/// The changes that have no error yet, and that `test` accepts.
+pub fn select<'a>(changes: &'a mut [&mut Change], test: impl Fn(&Change) -> bool) -> Vec<&'a mut Change> {
+    let all = changes.iter_mut().map(|change| &mut **change);
+    all.filter(|change| change.error.is_none() && test(change)).collect()
+}
+
+/// Gives each change the error among its outcomes. `explain` also gets the name of the resource.
+pub fn record(changes: &mut [&mut Change], outcomes: Vec<Outcome>, explain: impl Fn(Error, &str) -> Error) {
+    for (change, outcome) in changes.iter_mut().zip(outcomes) {
+        if let Err(error) = outcome {
+            let error = explain(error, &change.id.name());
+            change.fail(ToolExit::from(error).into_message());
+        }
+    }
+}
+
 /// The changes for the resources of one kind.
 pub fn changes(
     wanted: &Resources,
@@ -102,24 +131,31 @@ pub fn changes(
         changes.extend(compare(id, resource, existing.get(id), scope, protection));
     }
     for (id, resource) in schemas::imports_first(existing).into_iter().rev() {
-        if scope.deletes.contains(&id.kind()) && !wanted.contains_key(id) && !protection.is_internal(id) {
-            changes.push(match protection.reason_to_keep(id, resource) {
+        if scope.may_delete(id) && !wanted.contains_key(id) && !protection.is_internal(id) {
+            let by_accident = scope.prefixes.ends_inside_word(id).then_some(INSIDE_WORD);
+            changes.push(match by_accident.or_else(|| protection.reason_to_keep(id, resource)) {
                 Some(reason) => Change::keep(id, format!("kept, because {reason}")),
+                None if id.kind() == Kind::Groups => Change {
+                    note: Some("only its configs are removed, and its offsets stay".to_owned()),
+                    ..Change::new(id, Action::Delete, Some(resource))
+                },
                 None => Change::new(id, Action::Delete, Some(resource)),
             });
         }
     }
     if !scope.deletes.contains(&Kind::Acls) && !scope.only_creates {
-        changes.extend(unlisted_acls(wanted, existing));
+        changes.extend(unlisted_acls(wanted, existing, &scope.prefixes));
     }
     changes
 }
 
 /// Reports the unlisted ACLs of listed principals, because removing an operation from the file does not revoke it.
-fn unlisted_acls(wanted: &Resources, existing: &Resources) -> Vec<Change> {
+fn unlisted_acls(wanted: &Resources, existing: &Resources, prefixes: &Prefixes) -> Vec<Change> {
     let principals: BTreeSet<&String> = wanted.keys().filter_map(Id::acl).map(|acl| &acl.principal).collect();
     let is_unlisted = |id: &&Id| {
-        !wanted.contains_key(id) && id.acl().is_some_and(|acl| principals.contains(&acl.principal))
+        !wanted.contains_key(id)
+            && prefixes.owns(id)
+            && id.acl().is_some_and(|acl| principals.contains(&acl.principal))
     };
     let note = "still applies, although the file does not list it. To revoke it, add --delete acls";
     existing.keys().filter(is_unlisted).map(|id| Change::keep(id, note.to_owned())).collect()
@@ -135,10 +171,7 @@ fn compare(
     let mut change = Change::new(id, Action::Create, existing);
     change.secrets.extend(wanted.secrets.iter().cloned());
     change.new.clone_from(&wanted.fields);
-    let Some(existing) = existing else {
-        change.error = mistake_in_name(id).map(str::to_owned);
-        return Some(change);
-    };
+    let Some(existing) = existing else { return Some(change) };
     let removes = match id.kind() {
         Kind::Topics => scope.deletes_configs && !protection.is_internal(id),
         Kind::Quotas | Kind::Groups | Kind::Schemas => scope.deletes_configs,
@@ -169,7 +202,11 @@ fn compare(
         let note = format!("exists, and differs from the file in {}", differing.join(", "));
         return (!differing.is_empty()).then(|| Change::keep(id, note));
     }
-    change.action = if !differing.is_empty() || change.error.is_some() {
+    let differs = !differing.is_empty();
+    if differing.contains(&topics::RETENTION) {
+        change.error = change.error.take().or_else(|| wanted.problem.clone());
+    }
+    change.action = if differs || change.error.is_some() {
         Action::Update
     } else if change.old != change.new {
         Action::Rewrite
@@ -180,19 +217,4 @@ fn compare(
         change.note = Some(format!("keeps {}, which the file does not list", unlisted.join(", ")));
     }
     (change.action != Action::Keep || change.note.is_some()).then_some(change)
-}
-
-/// A cluster accepts these names, although they match nothing. They stay valid in a file, because an export can have them.
-fn mistake_in_name(id: &Id) -> Option<&'static str> {
-    match id {
-        Id::Acl(acl) if acl.resource.resource_type == ResourceType::Topic => {
-            let is_wildcard = acl.resource.name == "*" && acl.resource.pattern_type == PatternType::Literal;
-            let has_star = acl.resource.name.contains('*') && !is_wildcard;
-            has_star.then_some("no topic has * in its name. Write a prefix without it")
-        }
-        Id::Quota(entity) if entity.get("user").is_some_and(|name| name.starts_with("User:")) => {
-            Some("write the name of a user without User:")
-        }
-        _ => None,
-    }
 }

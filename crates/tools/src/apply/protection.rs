@@ -3,10 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Acl, AclOperation, AclPermission, Admin, PatternType, Properties, ResourceType};
-use cluster_jobs::users;
+use cluster_jobs::{permissions, users};
+use metadata::configs::group::DEAD_LETTER_TOPIC_ENABLE;
 use metadata::configs::{authorizer, topic};
 use regex::Regex;
 
+use super::plan::Scope;
+use super::prefixes::Prefixes;
 use super::resource::{Id, Kind, Lists, Resource, Resources};
 use super::{acls, groups, schemas};
 use crate::ToolExit;
@@ -26,14 +29,22 @@ pub struct Protection {
     named: BTreeSet<Id>,
     /// The `topics.regex` of connectors. `None` is a Java pattern that is not understood here, and may match any topic.
     patterns: Vec<Option<Regex>>,
+    /// Whether the caller may not read the configs of all groups, which name the topics for dead letters.
+    groups_are_unknown: bool,
     /// The existing topics in which Kafka Connect seems to keep its state.
     pub connect_topics: Vec<String>,
 }
 
 impl Protection {
-    pub async fn read(admin: &Admin) -> Result<Protection, ToolExit> {
+    /// Only `with_nodes` needs a right on the cluster.
+    pub async fn read(admin: &Admin, with_nodes: bool) -> Result<Protection, ToolExit> {
         let mut protection = Protection::default();
         let metadata = admin.metadata(None).await?;
+        let names = metadata.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.to_string()));
+        protection.connect_topics = names.filter(|name| is_of_connect(name)).collect();
+        if !with_nodes {
+            return Ok(protection);
+        }
         for broker in &metadata.brokers {
             protection.nodes.push(users::node_configs(admin, broker.node_id).await?);
         }
@@ -44,8 +55,6 @@ impl Protection {
         };
         let topics = metadata.topics.iter().filter(|topic| copies.contains_key(&topic.topic_id));
         protection.copies = topics.filter_map(|topic| Some(topic.name.as_ref()?.to_string())).collect();
-        let names = metadata.topics.iter().filter_map(|topic| Some(topic.name.as_ref()?.to_string()));
-        protection.connect_topics = names.filter(|name| is_of_connect(name)).collect();
         Ok(protection)
     }
 
@@ -54,10 +63,18 @@ impl Protection {
         admin: &Admin,
         caller: Option<&str>,
         wanted: &Lists,
-        kinds: &BTreeSet<Kind>,
+        scope: &Scope,
     ) -> Result<Protection, ToolExit> {
-        let mut protection = Protection::read(admin).await.map_err(|stop| {
-            let need = "To see what the nodes use, --delete needs DescribeConfigs on the cluster";
+        let kinds = &scope.deletes;
+        let has_prefix = !scope.prefixes.is_empty();
+        // A prefix says that its names are the team's, so the nodes' configs are only a further check. That does not hold
+        // for users, because the nodes stop without theirs.
+        let with_nodes = !has_prefix
+            || kinds.contains(&Kind::Users)
+            || permissions::may(admin, AclOperation::DescribeConfigs).await? != Some(false);
+        let mut protection = Protection::read(admin, with_nodes).await.map_err(|stop| {
+            let need = "To see what the nodes use, --delete needs DescribeConfigs on the cluster, or a prefix in the \
+                        file (except for users)";
             ToolExit::error(format!("{need}: {}", stop.into_message()))
         })?;
         if kinds.contains(&Kind::Users) && protection.nodes.iter().any(users::hides_its_user) {
@@ -66,7 +83,8 @@ impl Protection {
                  --delete, and use: barnabas users remove",
             ));
         }
-        if kinds.contains(&Kind::Acls) && !protection.copies.is_empty() {
+        let owns_copy = protection.copies.iter().any(|name| scope.prefixes.has_name(name));
+        if kinds.contains(&Kind::Acls) && owns_copy {
             return Err(ToolExit::error(
                 "A mirror copies into this cluster, and may own some ACLs. Leave acls out of --delete, and use: barnabas \
                  acls remove",
@@ -76,12 +94,24 @@ impl Protection {
             protection.add_principals(acls::read(admin, false).await?.keys().filter_map(Id::acl), caller);
         }
         if kinds.contains(&Kind::Topics) {
-            let existing = groups::read_all(admin).await.map_err(|error| {
-                ToolExit::error(format!(
-                    "To find the dead letter queues, --delete topics reads the configs of groups: {error}"
-                ))
-            });
-            protection.add_named_by(&existing?);
+            match groups::read_all(admin, &Prefixes::default()).await {
+                Ok(mut existing) => {
+                    let is_listed =
+                        |id: &Id| wanted.get(&Kind::Groups).is_some_and(|list| list.contains_key(id));
+                    existing.retain(|id, _| is_listed(id) || !scope.may_delete(id));
+                    protection.add_named_by(&existing);
+                }
+                Err(error)
+                    if has_prefix && error.code().and_then(permissions::Resource::denied_by).is_some() =>
+                {
+                    protection.groups_are_unknown = true;
+                }
+                Err(error) => {
+                    return Err(ToolExit::error(format!(
+                        "To find the dead letter queues, --delete topics reads the configs of groups: {error}"
+                    )));
+                }
+            }
         }
         for resources in wanted.values() {
             protection.add_named_by(resources);
@@ -151,8 +181,13 @@ impl Protection {
 
     pub fn reason_to_keep(&self, id: &Id, resource: &Resource) -> Option<&'static str> {
         let is_compacted = resource.fields.get("cleanup.policy").is_some_and(|policy| policy == "compact");
+        let takes_letters =
+            resource.fields.get(DEAD_LETTER_TOPIC_ENABLE).is_some_and(|value| value == "true");
         match id {
             _ if self.named.contains(id) => Some("a connector, schema or share group names it"),
+            Id::Topic(_) if takes_letters && self.groups_are_unknown => {
+                Some("it takes dead letters, and you may not see of which groups")
+            }
             Id::Topic(name) if self.is_subscribed(name) => Some("the topics.regex of a connector matches it"),
             Id::Topic(name) if is_compacted && is_named_as_state(name) => {
                 Some("Kafka Connect may keep its state there")

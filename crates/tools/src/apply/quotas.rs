@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 
 use client::{Admin, Error, Properties};
-use cluster_jobs::quotas;
+use cluster_jobs::{access_rules, quotas};
+use protocol::messages::alter_client_quotas_request::{EntityData, EntryData, OpData};
 use serde_json::{Value, json};
 use text::Fault;
 
-use super::plan::Change;
+use super::plan::{Change, record};
 use super::resource::{Id, Resource, Resources};
 use super::yaml::Node;
 use crate::configs::quotas::{CLIENT_QUOTAS, IP_QUOTAS};
 use crate::own_command::explained;
-use crate::units;
+use crate::{batches, units};
 
 /// The names by their keys in a file.
 pub type Entity = BTreeMap<&'static str, String>;
@@ -72,19 +73,37 @@ pub async fn read(admin: &Admin) -> Result<Resources, Error> {
     Ok(found)
 }
 
-pub async fn write(
-    admin: &Admin,
-    entity: &Entity,
-    change: &Change,
-    validate_only: bool,
-) -> Result<(), Error> {
+pub async fn write(admin: &Admin, changes: &mut [&mut Change], validate_only: bool) {
+    let entries = Vec::from_iter(changes.iter().map(|change| entry(change)));
+    let outcomes = batches::alter_quotas(admin, &entries, validate_only).await;
+    record(changes, outcomes, |error, _| explained(error, "configs", "--alter", None));
+}
+
+pub fn check_new(entity: &Entity) -> Result<(), Error> {
+    access_rules::check_quota(&parts(entity))
+}
+
+/// Each type of the protocol with its name, or with `None` for the default.
+fn parts(entity: &Entity) -> Vec<(&'static str, Option<&str>)> {
     let mut parts = Vec::new();
     for (key, entity_type) in TYPES {
         parts.extend(entity.get(key).map(|name| (entity_type, (name != DEFAULT).then_some(name.as_str()))));
     }
-    let limits =
-        change.fields().map(|(key, limit)| (key, limit.and_then(|limit| limit.parse().ok()))).collect();
-    quotas::alter(admin, parts, limits, validate_only)
-        .await
-        .map_err(|error| explained(error, "configs", "--alter", None))
+    parts
+}
+
+fn entry(change: &Change) -> EntryData {
+    let mut entry = EntryData::default();
+    if let Id::Quota(entity) = &change.id {
+        for (entity_type, name) in parts(entity) {
+            entry
+                .entity
+                .push(EntityData { entity_type: entity_type.into(), entity_name: name.map(Into::into) });
+        }
+    }
+    for (key, limit) in change.fields() {
+        let limit: Option<f64> = limit.and_then(|limit| limit.parse().ok());
+        entry.ops.push(OpData { key: key.into(), value: limit.unwrap_or_default(), remove: limit.is_none() });
+    }
+    entry
 }

@@ -81,6 +81,14 @@ fn changed_lines(old: &str, new: &str) -> Vec<String> {
     lines
 }
 
+/// The last line of `--check`.
+pub fn drift(changes: &[Change]) -> String {
+    match changes.iter().filter(|change| change.is_difference()).count() {
+        0 => "No drift.".to_owned(),
+        count => format!("Drift in {}. Nothing was changed.", text::plural(count, "resource")),
+    }
+}
+
 pub fn summary(changes: &[Change], is_dry_run: bool, has_failed: bool) -> String {
     let count = |action| {
         changes.iter().filter(|change| change.action == action && (is_dry_run || change.is_done)).count()

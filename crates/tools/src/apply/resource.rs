@@ -84,7 +84,8 @@ pub struct Resource {
     pub fields: Properties,
     /// The fields that are never printed.
     pub secrets: BTreeSet<String>,
-    /// Why the resource in the cluster cannot be compared with the file, or be made to match it.
+    /// Why the resource in the cluster cannot be compared with the file, or be made to match it. In a file: why a
+    /// topic that has records must not get its retention.
     pub problem: Option<String>,
 }
 

@@ -10,6 +10,7 @@ use text::Fault;
 
 use super::file::{ReadSource, Source};
 use super::plan::{Action, Change};
+use super::prefixes::Prefixes;
 use super::resource::{Id, Kind, Resource, Resources};
 use super::yaml::Node;
 use crate::ToolExit;
@@ -109,13 +110,18 @@ pub fn export(subject: &str, resource: &Resource) -> Value {
     item
 }
 
-pub fn read(registry: &Registry, wanted: &Resources, all: bool) -> Result<Resources, Error> {
+pub fn read(
+    registry: &Registry,
+    wanted: &Resources,
+    all: bool,
+    prefixes: &Prefixes,
+) -> Result<Resources, Error> {
     let mut found = Resources::new();
     for subject in
         registry.call("GET", "/subjects", None)?.as_array().into_iter().flatten().filter_map(Value::as_str)
     {
         let id = Id::Schema(subject.to_owned());
-        if all || wanted.contains_key(&id) {
+        if all && prefixes.owns(&id) || wanted.contains_key(&id) {
             found.extend(
                 read_subject(registry, &escape(subject), wanted.get(&id))?.map(|resource| (id, resource)),
             );

@@ -10,7 +10,8 @@ use serde_json::json;
 use super::plan::{Action, Scope};
 use super::resource::{Id, Kind, Lists, Resource};
 use super::target::Target;
-use super::{file, topics, yaml};
+use super::variables::Variables;
+use super::{sources, topics, yaml};
 use crate::services::{CONNECT_URL, REGISTRY_URL};
 use crate::{ToolExit, connecting};
 
@@ -88,6 +89,7 @@ async fn attempt(target: &mut Target, lists: &mut Lists) -> Vec<String> {
                 continue;
             }
         };
+        target.check(&mut changes).await;
         for change in changes.iter_mut().filter(|change| change.upgrades_feature) {
             change.fail("its dead letters need share.version=2. Run: barnabas features upgrade --feature share.version=2".to_owned());
         }
@@ -114,8 +116,8 @@ async fn attempt(target: &mut Target, lists: &mut Lists) -> Vec<String> {
 
 fn wanted() -> Lists {
     let mut lists = Lists::new();
-    match variable(FILE).map(|path| file::load(&path, false)) {
-        Some(Ok(loaded)) => lists = loaded,
+    match variable(FILE).map(|path| sources::load(&[path.as_str()], Variables::default(), false)) {
+        Some(Ok(loaded)) => lists = loaded.lists,
         Some(Err(stop)) => eprintln!("{FILE} is not applied: {}", stop.into_message()),
         None => {}
     }

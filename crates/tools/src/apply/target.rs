@@ -78,18 +78,21 @@ impl Target {
         self.worker.as_ref().ok_or_else(|| ToolExit::error(self.why_missing(Kind::Connectors)))
     }
 
-    /// Reads at least the wanted resources, or all of the kind.
+    /// Reads at least the wanted resources, or all of the kind that the files own.
     pub async fn read(&self, kind: Kind, wanted: &Resources, all: bool) -> Result<Resources, ToolExit> {
+        let prefixes = &self.scope.prefixes;
         let found = match kind {
             Kind::Topics => {
-                topics::read(&self.admin, wanted, all || self.scope.deletes_configs).await.map_err(Into::into)
+                let all = all || self.scope.deletes_configs;
+                topics::read(&self.admin, wanted, all, prefixes).await.map_err(Into::into)
             }
             Kind::Users => users::read(&self.admin).await.map_err(Into::into),
             Kind::Quotas => quotas::read(&self.admin).await.map_err(Into::into),
-            Kind::Groups if all => groups::read_all(&self.admin).await.map_err(Into::into),
-            Kind::Groups => groups::read(&self.admin, wanted).await,
+            Kind::Groups => groups::read(&self.admin, wanted, all, prefixes).await,
             Kind::Acls => acls::read(&self.admin, !wanted.is_empty()).await,
-            Kind::Schemas => self.registry().and_then(|registry| Ok(schemas::read(registry, wanted, all)?)),
+            Kind::Schemas => {
+                self.registry().and_then(|registry| Ok(schemas::read(registry, wanted, all, prefixes)?))
+            }
             Kind::Connectors => self.worker().and_then(|worker| connectors::read(worker, wanted, all)),
         };
         found.map_err(|stop| {
@@ -97,7 +100,7 @@ impl Target {
         })
     }
 
-    /// The changes in the order in which they are made. Each has an error if the cluster would refuse it.
+    /// The changes in the order in which they are made.
     pub async fn plan(&mut self, lists: &Lists) -> Result<Vec<Change>, ToolExit> {
         let mut changes = Vec::new();
         for (&kind, wanted) in lists {
@@ -123,30 +126,44 @@ impl Target {
             let deletes = change.action == Action::Delete;
             (Some(&change.id) == caller.as_ref(), deletes, if deletes { -rank } else { rank })
         });
-        for index in 0..changes.len() {
-            let (earlier, rest) = changes.split_at_mut(index);
-            let change = &mut rest[0];
-            if change.error.is_none()
-                && let Err(stop) = self.check(change, earlier).await
-            {
-                change.fail(stop.into_message());
-            }
-        }
         Ok(changes)
     }
 
-    async fn check(&self, change: &mut Change, earlier: &[Change]) -> Result<(), ToolExit> {
-        let proves_right =
-            |other: &Change| other.id.kind() == Kind::Acls && other.is_difference() && other.error.is_none();
+    /// Gives each change an error if the cluster would refuse it.
+    pub async fn check(&self, changes: &mut [Change]) {
+        acls::check_new(&self.admin, changes).await;
+        let needs_alter = |change: &Change| {
+            change.action != Action::Keep && matches!(change.id.kind(), Kind::Users | Kind::Acls)
+        };
+        let right =
+            if changes.iter().any(needs_alter) { acls::check_right(&self.admin).await } else { Ok(()) };
+        for index in 0..changes.len() {
+            let (earlier, rest) = changes.split_at_mut(index);
+            let change = &mut rest[0];
+            if change.error.is_some() || change.action == Action::Keep {
+                continue;
+            }
+            let mut outcome = self.check_alone(change, earlier).await;
+            if needs_alter(change) {
+                outcome = outcome.and(right.clone());
+            }
+            if let Err(stop) = outcome {
+                change.fail(stop.into_message());
+            }
+        }
+        for mut stage in self.stages(changes) {
+            self.send(&mut stage, true).await;
+        }
+    }
+
+    async fn check_alone(&self, change: &mut Change, earlier: &[Change]) -> Result<(), ToolExit> {
         match &change.id {
-            _ if change.action == Action::Keep => Ok(()),
-            Id::User(name) => users::check(name, change).and(acls::check_right(&self.admin).await),
-            Id::Acl(_) if earlier.last().is_some_and(proves_right) => Ok(()),
-            Id::Acl(_) => acls::check_right(&self.admin).await,
-            Id::Quota(entity) => Ok(quotas::write(&self.admin, entity, change, true).await?),
-            Id::Group(name) => groups::check(&self.admin, &name.clone(), change).await,
+            Id::User(name) => users::check(name, change),
+            Id::Quota(entity) if change.action == Action::Create => Ok(quotas::check_new(entity)?),
+            Id::Acl(_) | Id::Quota(_) => Ok(()),
             _ if change.action == Action::Delete => Ok(()),
-            Id::Topic(name) => topics::write(&self.admin, name, change, true).await,
+            Id::Group(_) => groups::check(&self.admin, change).await,
+            Id::Topic(name) => topics::check(name, change),
             Id::Schema(subject) => schemas::check(self.registry()?, subject, change, earlier),
             Id::Connector(name) => {
                 change.secrets.extend(connectors::secrets(self.worker()?, &change.new));
@@ -155,44 +172,74 @@ impl Target {
         }
     }
 
-    /// Makes the changes that have no error. It stops at a failure, because a deletion may rely on an earlier change.
+    /// Makes the changes that have no error. It stops after a stage with a failure, because a deletion may rely on an
+    /// earlier change.
     pub async fn write(&self, changes: &mut [Change]) {
-        let mut due: Vec<_> = changes
-            .iter_mut()
-            .filter(|change| change.action != Action::Keep && change.error.is_none())
-            .collect();
-        // ACLs go together: with allow.everyone.if.no.acl.found, the first one on a resource locks all others out.
-        let groups = due.chunk_by_mut(|left, right| {
-            left.action == right.action && left.id.acl().and(right.id.acl()).is_some()
-        });
-        for batch in groups.flat_map(|group| group.chunks_mut(ACLS_PER_REQUEST)) {
-            let outcome = self.write_batch(batch).await;
-            for change in batch {
-                match &outcome {
-                    Ok(()) => change.is_done = true,
-                    Err(stop) => change.fail(stop.clone().into_message()),
-                }
+        for mut stage in self.stages(changes) {
+            self.send(&mut stage, false).await;
+            for change in &mut stage {
+                change.is_done = change.error.is_none();
             }
-            if outcome.is_err() {
+            if stage.iter().any(|change| !change.is_done) {
                 return;
             }
         }
     }
 
-    async fn write_batch(&self, batch: &[&mut Change]) -> Result<(), ToolExit> {
-        let change = &*batch[0];
-        let acls = batch.iter().filter_map(|change| change.id.acl().cloned());
-        match &change.id {
-            Id::Topic(name) => topics::write(&self.admin, name, change, false).await?,
-            Id::User(name) => users::write(&self.admin, name, change).await?,
-            Id::Quota(entity) => quotas::write(&self.admin, entity, change, false).await?,
-            Id::Group(name) => groups::write(&self.admin, name, change).await?,
-            Id::Acl(_) if change.action == Action::Create => {
-                self.admin.create_acls(&Vec::from_iter(acls)).await?
+    /// Groups the changes that are due into those that can be sent together.
+    fn stages<'a>(&self, changes: &'a mut [Change]) -> Vec<Vec<&'a mut Change>> {
+        let caller = self.caller().map(Id::User);
+        let key = |change: &Change| {
+            (change.id.kind(), change.action == Action::Delete, Some(&change.id) == caller.as_ref())
+        };
+        let mut stages: Vec<Vec<&mut Change>> = Vec::new();
+        for change in
+            changes.iter_mut().filter(|change| change.action != Action::Keep && change.error.is_none())
+        {
+            let size_max = match change.id.kind() {
+                // Their APIs take no lists.
+                Kind::Schemas | Kind::Connectors => 1,
+                // They must go together: with allow.everyone.if.no.acl.found, the first ACL locks all others out.
+                Kind::Acls => ACLS_PER_REQUEST,
+                _ => usize::MAX,
+            };
+            match stages.last_mut() {
+                Some(stage) if stage.len() < size_max && key(stage[0]) == key(change) => stage.push(change),
+                _ => stages.push(vec![change]),
             }
-            Id::Acl(_) => drop(self.admin.delete_acls(&Vec::from_iter(acls.map(AclFilter::from))).await?),
+        }
+        stages
+    }
+
+    /// Gives each change of a stage its error.
+    async fn send(&self, stage: &mut [&mut Change], validate_only: bool) {
+        match stage[0].id.kind() {
+            Kind::Topics => topics::write(&self.admin, stage, validate_only).await,
+            Kind::Quotas => quotas::write(&self.admin, stage, validate_only).await,
+            Kind::Groups => groups::write(&self.admin, stage, validate_only).await,
+            // The other requests cannot be validated.
+            _ if validate_only => {}
+            _ => {
+                if let Err(stop) = self.write_stage(stage).await {
+                    for change in stage {
+                        change.fail(stop.clone().into_message());
+                    }
+                }
+            }
+        }
+    }
+
+    async fn write_stage(&self, stage: &mut [&mut Change]) -> Result<(), ToolExit> {
+        let change = &*stage[0];
+        let acls = Vec::from_iter(stage.iter().filter_map(|change| change.id.acl().cloned()));
+        match &change.id {
+            Id::Acl(_) if change.action == Action::Create => self.admin.create_acls(&acls).await?,
+            Id::Acl(_) => {
+                self.admin.delete_acls(&Vec::from_iter(acls.into_iter().map(AclFilter::from))).await?;
+            }
             Id::Schema(subject) => schemas::write(self.registry()?, subject, change)?,
             Id::Connector(name) => connectors::write(self.worker()?, name, change)?,
+            _ => users::write(&self.admin, stage).await?,
         }
         Ok(())
     }

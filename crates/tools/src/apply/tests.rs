@@ -4,10 +4,12 @@ use platform::Random;
 use serde_json::{Value, json};
 use testkit::fuzzing::{STRANGE, each_seed, mutate_text, peak_of, pick};
 
+use super::file::Files;
 use super::plan::{self, Action, Scope};
 use super::protection::Protection;
 use super::resource::{Id, Kind, Lists, Resources};
-use super::{file, report, startup, yaml};
+use super::variables::Variables;
+use super::{file, report, sources, startup, yaml};
 
 const SAMPLE: &str = include_str!("../../testdata/cluster.yaml");
 const SECRET: &str = "s3cr3t";
@@ -37,10 +39,28 @@ const SYNTAX: &[&str] = &[
     "\u{feff}",
     "\\ud83d\\ude00",
     "a",
+    "$",
+    "${",
+    "${var.a}",
+    "$${var.",
+    "\nprefix: ",
 ];
 
+/// The files are named `0`, `1` and so on.
+fn join(texts: &[&str], variables: &str) -> Result<Files, String> {
+    let mut values = Variables::default();
+    values.add_file(variables).map_err(|fault| fault.to_string())?;
+    let mut files = Files::new(values);
+    for (index, text) in texts.iter().enumerate() {
+        files
+            .add(&index.to_string(), text, &|_| Ok(format!("{SECRET}\r\n")))
+            .map_err(|fault| fault.to_string())?;
+    }
+    Ok(files)
+}
+
 fn parse(text: &str) -> Result<Lists, String> {
-    file::parse(text, &|_| Ok(format!("{SECRET}\r\n"))).map_err(|fault| fault.to_string())
+    join(&[text], "{}").map(|files| files.lists)
 }
 
 fn resources(text: &str) -> Resources {
@@ -48,7 +68,7 @@ fn resources(text: &str) -> Resources {
 }
 
 fn deleting() -> Scope {
-    Scope { only_creates: false, deletes: Kind::ALL.into(), deletes_configs: true }
+    Scope { deletes: Kind::ALL.into(), deletes_configs: true, ..Scope::default() }
 }
 
 #[test]
@@ -82,6 +102,127 @@ fn mistakes_are_reported_with_their_line() {
         let error = parse(text).err().unwrap_or_default();
         assert!(error.starts_with(expected), "{text}: {error}");
     }
+}
+
+#[test]
+fn mistakes_in_variables_and_prefixes_are_refused() {
+    let shop = "{prefix: shop., topics: [name: shop.a]}";
+    for (texts, expected) in [
+        (&["topics:\n- name: ${var.evn}.a"][..], "line 2: the variable evn is not defined."),
+        (&["groups: [{name: '${env}', config: {}}]"], "line 1: write the variable as ${var.env}"),
+        (&["topics: [name: '${var.env']"], "line 1: expected ${var.NAME}"),
+        (&["topics: [{name: ${var.env}.a}]"], "put a value with a variable in quotes"),
+        (&["prefix:\ntopics: []"], "the prefix is empty"),
+        (&["{prefix: [], topics: []}"], "the prefix is empty"),
+        (&["{prefix: [a, '${var.nothing}'], topics: []}"], "the prefix is empty"),
+        (&["{prefix: shop.*, topics: []}"], "without *"),
+        (&["prefix: shop."], "only for the lists that it has"),
+        (&[shop, "{prefix: shop.eu., acls: []}"], "\"shop.eu.\" overlaps with \"shop.\" in 0"),
+        (&[shop, "{prefix: sh, topics: []}"], "overlaps"),
+        (&[shop, "{prefix: shop., topics: []}"], "overlaps"),
+        (&[shop, "topics: [name: shop_a]"], "collides with the one in line 1 of 0"),
+        (&["{prefix: shop., topics: [name: shp.a]}"], "topic shp.a is outside the file's prefix"),
+        (&["{prefix: k, acls: [{principal: 'User:a', cluster: true, operations: All}]}"], "is outside"),
+    ] {
+        let error = join(texts, "{env: prod, nothing: ''}").err().unwrap_or_default();
+        assert!(error.contains(expected), "{texts:?}: {error}");
+    }
+    assert!(join(&[shop, "{prefix: shop., acls: []}", "topics: [name: shop.b]"], "{}").is_ok());
+    assert!(Variables::default().add_argument("env=").is_err());
+    assert!(Variables::default().add_file("a: ${var.b}").is_err());
+}
+
+#[test]
+fn only_variables_are_replaced() {
+    for (typed, expected) in [
+        ("${var.env}.${var.env}", "prod.prod"),
+        ("${file:/run/${var.env}.properties:key}", "${file:/run/prod.properties:key}"),
+        (
+            "${env} ${env:HOME} ${topic} $${a} {{topic}} $(a) ${",
+            "${env} ${env:HOME} ${topic} $${a} {{topic}} $(a) ${",
+        ),
+        ("$${var.env}", "${var.env}"),
+        ("${var.odd}", "a: [b, 'c"),
+    ] {
+        let text = format!("connectors: [{{name: a, config: {{connector.class: A, key: '{typed}'}}}}]");
+        let lists = join(&[&text], "{env: prod, odd: \"a: [b, 'c\"}").unwrap().lists;
+        assert_eq!(lists[&Kind::Connectors][&Id::Connector("a".to_owned())].fields["key"], expected);
+    }
+}
+
+#[test]
+fn a_prefix_limits_deletion_to_its_names_and_lists() {
+    let existing = resources(
+        "{topics: [name: shop.a, name: shop.old, name: shopping, name: billing.a, name: dlq.shop.old],
+          quotas: [{user: shop.app, config: {request_percentage: 1}}],
+          groups: [{name: shop.old, config: {a: b}}, {name: billing.a, config: {a: b}}],
+          acls: [{principal: 'User:b', topic: shop.old, operations: Read},
+                 {principal: 'User:shop', topic: billing.a, operations: Read},
+                 {principal: 'User:shop', topic: '*', operations: Describe}],
+          schemas: [{subject: shop.old-value, schema: '1', format: avro}, {subject: a-value, schema: '1', format: avro}]}",
+    );
+    let files = join(
+        &["{prefix: [shop, dlq.shop.], topics: [name: shop.a], groups: [], acls: [], schemas: []}"],
+        "{}",
+    );
+    let Files { lists, prefixes, .. } = files.unwrap();
+    let scope = Scope { prefixes, ..deleting() };
+    let changes = plan::changes(&lists[&Kind::Topics], &existing, &scope, &Protection::default());
+    assert_eq!(
+        Vec::from_iter(changes.iter().map(|change| report::lines(change).remove(0))),
+        [
+            "- schema shop.old-value",
+            "- acl allow User:b Read on topic shop.old",
+            "- group shop.old",
+            "= topic shopping",
+            "- topic shop.old",
+            "- topic dlq.shop.old",
+        ]
+    );
+}
+
+#[test]
+fn a_directory_has_its_subdirectories_but_no_schemas_or_variables() {
+    let directory = tempfile::tempdir().unwrap();
+    let write = |name: &str, text: &str| {
+        let path = directory.path().join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
+    };
+    let root = directory.path().to_str().unwrap();
+    let load =
+        || sources::load(&[root, root], Variables::default(), false).map_err(crate::ToolExit::into_message);
+    write("env/prod.yaml", "env: prod");
+    write("order.json", r#"{"type": "object", "properties": {}}"#);
+    write(".github/ci.yml", "jobs: {a: b}");
+    assert!(load().err().unwrap().contains("has no .yaml"));
+    write("a.yaml", "groups: [{name: a, deadLetterTopic: dlq.a}]");
+    write("more/b.YML", "{topics: [name: dlq.a], schemas: [{subject: a, file: ../order.json}]}");
+    std::os::unix::fs::symlink(root, directory.path().join("loop")).unwrap();
+    let lists = load().unwrap().lists;
+    assert_eq!(lists.values().flatten().count(), 3);
+    assert_eq!(lists[&Kind::Topics][&Id::Topic("dlq.a".to_owned())].fields.len(), 1);
+    for mistake in ["topic: [name: c]", "topics: c", "name: c", "prefix: c"] {
+        write("more/c.yaml", mistake);
+        assert!(load().err().unwrap().contains("c.yaml: line 1: "), "{mistake}");
+    }
+}
+
+#[test]
+fn fuzz_variables_leave_other_text_alone() {
+    each_seed(300, |random| {
+        let pieces = ["$", "{", "}", "${", "var.", "${var.", "${var.a}", "a", "é"];
+        let text: String = (0..random.below(8)).map(|_| *pick(&pieces, random)).collect();
+        let filled = |text: &str| {
+            let file =
+                json!({ "connectors": [{ "name": "a", "config": { "connector.class": "A", "key": text } }] });
+            let lists = join(&[&file.to_string()], "a: b")?.lists;
+            Ok::<_, String>(lists[&Kind::Connectors][&Id::Connector("a".to_owned())].fields["key"].clone())
+        };
+        assert!(text.contains("${var.") || filled(&text).as_ref() == Ok(&text), "{text}");
+        assert_eq!(filled(&text.replace("${var.", "$${var.")).as_ref(), Ok(&text));
+        let _ = filled(&text);
+    });
 }
 
 #[test]
@@ -177,13 +318,13 @@ fn an_operation_that_has_left_the_file_is_named() {
 }
 
 #[test]
-fn rules_that_can_match_nothing_are_not_created() {
-    let wanted = resources(
-        "{quotas: [{user: 'User:a', config: {request_percentage: 1}}],
-          acls: [{principal: 'User:a', topic: pay*, patternType: prefixed, permission: deny, operations: Read}]}",
-    );
-    let changes = plan::changes(&wanted, &Resources::new(), &deleting(), &Protection::default());
-    assert_eq!(changes.iter().filter(|change| change.error.is_some()).count(), 2);
+fn a_short_retention_of_an_existing_topic_needs_its_unit() {
+    let topic =
+        |retention: &str| resources(&format!("topics: [{{name: a, config: {{retention.ms: {retention}}}}}]"));
+    for (old, new, is_refused) in [("-1", "30", true), ("-1", "30ms", false), ("30ms", "30", false)] {
+        let changes = plan::changes(&topic(new), &topic(old), &Scope::default(), &Protection::default());
+        assert_eq!(changes.iter().any(|change| change.error.is_some()), is_refused, "{old} {new}");
+    }
 }
 
 #[test]

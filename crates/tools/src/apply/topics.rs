@@ -1,27 +1,26 @@
 //! Topics. Their fields are the two counts and their own configs, without the throttles that reassignments manage.
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use client::{Admin, ConfigChange, ConfigResource, Error, ErrorCode, Properties};
+use client::{Admin, Error, ErrorCode, Properties};
 use protocol::messages::create_partitions_request::CreatePartitionsTopic;
 use protocol::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use protocol::messages::{CreatePartitionsRequest, CreateTopicsRequest};
 use serde_json::{Value, json};
 use text::Fault;
 
-use super::plan::{Action, Change};
+use super::plan::{Action, Change, record, select};
+use super::prefixes::Prefixes;
 use super::resource::{Id, Resource, Resources};
 use super::yaml::{Content, Node};
+use crate::batches::{self, ConfigChanges};
 use crate::own_command::explained;
 use crate::topics::warnings::{self, OWN_CONFIG};
 use crate::{ToolExit, units};
 
 pub const PARTITIONS: &str = "partitions";
 pub const REPLICAS: &str = "replicationFactor";
+pub const RETENTION: &str = "retention.ms";
 pub const COUNTS: [&str; 2] = [PARTITIONS, REPLICAS];
-const TIMEOUT_MS: i32 = 30_000;
-const THROTTLED_ATTEMPTS: usize = 120;
 
 fn is_throttle(key: &str) -> bool {
     key.ends_with(".replication.throttled.replicas")
@@ -33,6 +32,7 @@ pub fn parse(item: &Node) -> Result<(Id, Resource), Fault> {
     metadata::configs::topic::validate_name(name)
         .map_err(|reason| item.fault(reason.replace(char::is_control, "?")))?;
     let mut fields = Properties::new();
+    let mut problem = None;
     for (key, max) in [(PARTITIONS, i32::MAX), (REPLICAS, i16::MAX.into())] {
         if let Some(node) = item.get(key) {
             fields.insert(key.to_owned(), node.count(max)?.to_string());
@@ -53,10 +53,14 @@ pub fn parse(item: &Node) -> Result<(Id, Resource), Fault> {
         if (key.ends_with(".ms") || key.ends_with(".bytes")) && value.ends_with(".000") {
             return Err(node.fault("write the number without separators"));
         }
-        let config = units::in_config(&format!("{key}={value}")).map_err(|reason| node.fault(reason))?;
+        let typed = format!("{key}={value}");
+        if let Some(warning) = units::short_retention(&typed) {
+            problem = Some(format!("{warning} If you mean milliseconds, add the unit ms."));
+        }
+        let config = units::in_config(&typed).map_err(|reason| node.fault(reason))?;
         fields.insert(key.clone(), canonical(&config[key.len() + 1..]));
     }
-    Ok((Id::Topic(name.to_owned()), fields.into()))
+    Ok((Id::Topic(name.to_owned()), Resource { problem, ..fields.into() }))
 }
 
 /// One spelling for values that brokers take as equal. Helm writes large numbers with an exponent.
@@ -91,12 +95,23 @@ pub fn export(name: &str, resource: &Resource) -> Value {
     item
 }
 
-pub async fn read(admin: &Admin, wanted: &Resources, all: bool) -> Result<Resources, Error> {
+/// With `all`, it also reads the other topics that the prefixes own.
+pub async fn read(
+    admin: &Admin,
+    wanted: &Resources,
+    all: bool,
+    prefixes: &Prefixes,
+) -> Result<Resources, Error> {
     // Only a request by name tells a topic that the caller may not see from one that is missing.
     let names: Vec<String> = wanted.keys().map(Id::name).collect();
     let mut topics = admin.metadata(Some(&Vec::from_iter(names.iter().map(String::as_str)))).await?.topics;
     if all {
-        topics.extend(admin.metadata(None).await?.topics);
+        for topic in admin.metadata(None).await?.topics {
+            let id = Id::Topic(topic.name.as_deref().unwrap_or_default().to_owned());
+            if prefixes.owns(&id) && !wanted.contains_key(&id) {
+                topics.push(topic);
+            }
+        }
     }
     topics.retain(|topic| ErrorCode::from(topic.error_code) != ErrorCode::UnknownTopicOrPartition);
     let configs = admin
@@ -152,7 +167,8 @@ fn count<T: std::str::FromStr>(fields: &Properties, key: &str) -> Option<T> {
     fields.get(key)?.parse().ok()
 }
 
-pub async fn write(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), ToolExit> {
+/// Refuses what no request can do, and warns of side effects.
+pub fn check(name: &str, change: &Change) -> Result<(), ToolExit> {
     if change.action == Action::Update {
         if count::<i32>(&change.new, PARTITIONS) < count(&change.old, PARTITIONS) {
             return Err(ToolExit::error(
@@ -164,79 +180,87 @@ pub async fn write(admin: &Admin, name: &str, change: &Change, validate_only: bo
                 "another replication factor moves data. First run: barnabas topics alter {name} --replication-factor {factor}"
             )));
         }
-        if validate_only {
-            let fields: Vec<_> = change.fields().collect();
-            crate::own_command::warn(warnings::new_retention(admin, name, &fields).await);
-        }
     }
-    for (key, value) in change.fields() {
-        if validate_only && change.action == Action::Update && key == PARTITIONS {
-            crate::own_command::warn(cluster_jobs::topic_owners::warning(name));
-            crate::own_command::warn(Some(warnings::moved_keys(name)));
-        }
-        if validate_only
-            && let Some(warning) = units::short_retention(&format!("{key}={}", value.unwrap_or_default()))
-        {
-            eprintln!("WARN topic {name}: {warning}");
-        }
+    if adds_partitions(change) {
+        crate::own_command::warn(cluster_jobs::topic_owners::warning(name));
+        crate::own_command::warn(Some(warnings::moved_keys(name)));
     }
-    for _ in 1..THROTTLED_ATTEMPTS {
-        match send(admin, name, change, validate_only).await {
-            Err(Error::Broker(ErrorCode::ThrottlingQuotaExceeded, _)) => {
-                tokio::time::sleep(Duration::from_secs(1)).await
-            }
-            outcome => return Ok(outcome?),
-        }
+    if change.action == Action::Create
+        && let Some(ms) = change.new.get(RETENTION)
+        && let Some(warning) = units::short_retention(&format!("{RETENTION}={ms}"))
+    {
+        eprintln!("WARN topic {name}: {warning}");
     }
-    Ok(send(admin, name, change, validate_only).await?)
+    Ok(())
 }
 
-async fn send(admin: &Admin, name: &str, change: &Change, validate_only: bool) -> Result<(), Error> {
-    let configs = change.fields().filter(|(key, _)| !COUNTS.contains(key));
-    let denial = |tool, flag| move |error| explained(error, tool, flag, Some(name));
-    let partitions = count(&change.new, PARTITIONS).unwrap_or(-1);
-    if change.action == Action::Delete {
-        return admin.delete_topics(&[name.to_owned()]).await.map_err(denial("topics", "--delete"));
+fn adds_partitions(change: &Change) -> bool {
+    change.action == Action::Update && change.old.get(PARTITIONS) != change.new.get(PARTITIONS)
+}
+
+fn configs(change: &Change) -> impl Iterator<Item = (&str, Option<&str>)> {
+    change.fields().filter(|(key, _)| !COUNTS.contains(key))
+}
+
+fn denial(tool: &'static str, flag: &'static str) -> impl Fn(Error, &str) -> Error {
+    move |error, name| explained(error, tool, flag, Some(name))
+}
+
+pub async fn write(admin: &Admin, changes: &mut [&mut Change], validate_only: bool) {
+    create(admin, &mut select(changes, |change| change.action == Action::Create), validate_only).await;
+    // The configs come first, because more partitions cannot be undone.
+    let has_configs = |change: &Change| change.action == Action::Update && configs(change).next().is_some();
+    alter_configs(admin, &mut select(changes, has_configs), validate_only).await;
+    add_partitions(admin, &mut select(changes, adds_partitions), validate_only).await;
+    // A deletion cannot be validated.
+    if !validate_only {
+        let mut deleted = select(changes, |change| change.action == Action::Delete);
+        let names = Vec::from_iter(deleted.iter().map(|change| change.id.name()));
+        record(&mut deleted, batches::delete_topics(admin, &names).await, denial("topics", "--delete"));
     }
-    if change.action == Action::Create {
-        let topics = vec![CreatableTopic {
-            name: name.into(),
-            num_partitions: partitions,
+}
+
+async fn create(admin: &Admin, changes: &mut [&mut Change], validate_only: bool) {
+    let topics = Vec::from_iter(changes.iter().map(|change| {
+        CreatableTopic {
+            name: change.id.name().as_str().into(),
+            num_partitions: count(&change.new, PARTITIONS).unwrap_or(-1),
             replication_factor: count(&change.new, REPLICAS).unwrap_or(-1),
             assignments: Vec::new(),
-            configs: configs
+            configs: configs(change)
                 .map(|(key, value)| CreatableTopicConfig { name: key.into(), value: value.map(Into::into) })
                 .collect(),
-        }];
-        let response =
-            admin.call(&CreateTopicsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only }).await?;
+        }
+    }));
+    let mut outcomes = batches::create_topics(admin, &topics, validate_only).await;
+    for outcome in &mut outcomes {
         // If another client was faster, the comparison after the changes shows whether its topic matches.
-        let mut results = response
-            .topics
-            .iter()
-            .filter(|topic| ErrorCode::from(topic.error_code) != ErrorCode::TopicAlreadyExists);
-        return results
-            .try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()))
-            .map_err(denial("topics", "--create"));
+        if matches!(outcome, Err(Error::Broker(ErrorCode::TopicAlreadyExists, _))) {
+            *outcome = Ok(());
+        }
     }
-    // The configs come first, because more partitions cannot be undone.
-    let configs: Vec<_> = configs
-        .map(|(key, value)| value.map_or(ConfigChange::delete(key), |value| ConfigChange::set(key, value)))
-        .collect();
-    let topic = ConfigResource::Topic(name.to_owned());
-    if !configs.is_empty() {
-        let outcome = crate::configs::alter_or_validate(admin, &topic, &configs, validate_only).await;
-        outcome.map_err(denial("configs", "--alter"))?;
+    record(changes, outcomes, denial("topics", "--create"));
+}
+
+async fn alter_configs(admin: &Admin, changes: &mut [&mut Change], validate_only: bool) {
+    let topics: Vec<ConfigChanges<'_>> =
+        changes.iter().map(|change| (change.id.name(), configs(change).collect())).collect();
+    if validate_only {
+        warnings::warn_of_new_retention(admin, &topics).await;
     }
-    if count(&change.old, PARTITIONS) == Some(partitions) {
-        return Ok(());
-    }
-    let topics = vec![CreatePartitionsTopic { name: name.into(), count: partitions, assignments: None }];
-    let response =
-        admin.call(&CreatePartitionsRequest { topics, timeout_ms: TIMEOUT_MS, validate_only }).await?;
-    response
-        .results
-        .iter()
-        .try_for_each(|topic| Error::check(topic.error_code, topic.error_message.as_ref()))
-        .map_err(denial("topics", "--alter"))
+    let outcomes = batches::alter_configs(admin, batches::TOPIC, &topics, validate_only).await;
+    record(changes, outcomes, denial("configs", "--alter"));
+}
+
+async fn add_partitions(admin: &Admin, changes: &mut [&mut Change], validate_only: bool) {
+    let topics = Vec::from_iter(changes.iter().map(|change| CreatePartitionsTopic {
+        name: change.id.name().as_str().into(),
+        count: count(&change.new, PARTITIONS).unwrap_or(-1),
+        assignments: None,
+    }));
+    record(
+        changes,
+        batches::create_partitions(admin, &topics, validate_only).await,
+        denial("topics", "--alter"),
+    );
 }

@@ -1,15 +1,18 @@
 //! SCRAM users. Each field is a mechanism with its password. Brokers do not return passwords, so a login compares them.
 
 use client::{Admin, Cluster, Error, ErrorCode};
-use cluster_jobs::users::{self, MECHANISMS, NODE_USER, mechanism_name};
+use cluster_jobs::access_rules;
+use cluster_jobs::users::{self, Credential, ITERATIONS_MIN, MECHANISMS, NODE_USER, Users, mechanism_name};
+use protocol::messages::alter_user_scram_credentials_request::ScramCredentialDeletion;
 use settings::secrets::HIDDEN;
 use text::Fault;
 
 use super::file::{self, ReadSource};
-use super::plan::{Action, Change};
+use super::plan::{Action, Change, record, select};
 use super::resource::{Id, Resource, Resources};
 use super::yaml::Node;
 use crate::ToolExit;
+use crate::batches::{self, CredentialChange};
 
 pub fn parse(item: &Node, read: ReadSource<'_>) -> Result<(Id, Resource), Fault> {
     item.check_keys(&["name", "password", "mechanisms"])?;
@@ -79,6 +82,9 @@ pub fn check(name: &str, change: &Change) -> Result<(), ToolExit> {
     if name == NODE_USER && change.action != Action::Create {
         return Err(ToolExit::error("the nodes authenticate as this user. Remove it from the file"));
     }
+    if change.action == Action::Create {
+        access_rules::check_user(name)?;
+    }
     let is_empty = change.action == Action::Create && change.new.is_empty();
     if is_empty || change.fields().any(|(_, password)| password == Some(HIDDEN)) {
         return Err(ToolExit::error("a new user or mechanism needs password: {env: NAME} or {file: PATH}"));
@@ -86,16 +92,37 @@ pub fn check(name: &str, change: &Change) -> Result<(), ToolExit> {
     Ok(())
 }
 
-pub async fn write(admin: &Admin, name: &str, change: &Change) -> Result<(), ToolExit> {
-    if change.action == Action::Update {
-        crate::users::warn_if_of_nodes(admin, name).await;
+pub async fn write(admin: &Admin, changes: &mut [&mut Change]) -> Result<(), ToolExit> {
+    for change in changes.iter().filter(|change| change.action == Action::Update) {
+        crate::users::warn_if_of_nodes(admin, &change.id.name()).await;
     }
-    for (key, password) in change.fields() {
-        let mechanism = users::mechanism(key).unwrap_or_default();
-        match password {
-            Some(password) => users::set_password(admin, name, mechanism, password, None).await?,
-            None => users::delete(admin, name, mechanism).await?,
+    let existing = users::describe(admin, None).await?;
+    // A request can change only one credential of a user.
+    for round in 0..MECHANISMS.len() {
+        let mut due = select(changes, |change| change.fields().nth(round).is_some());
+        let mut credentials = Vec::new();
+        for change in &due {
+            if let Some((mechanism, password)) = change.fields().nth(round) {
+                credentials.push(credential(&change.id.name(), mechanism, password, &existing)?);
+            }
         }
+        record(&mut due, batches::alter_credentials(admin, &credentials).await, |error, _| error);
     }
     Ok(())
+}
+
+fn credential(
+    name: &str,
+    mechanism: &str,
+    password: Option<&str>,
+    existing: &Users,
+) -> Result<CredentialChange, Error> {
+    let mechanism = users::mechanism(mechanism).unwrap_or_default();
+    let Some(password) = password else {
+        return Ok(CredentialChange::Delete(ScramCredentialDeletion { name: name.into(), mechanism }));
+    };
+    // A new password must not weaken the hash.
+    let old = existing.get(name).into_iter().flatten().find(|info| info.mechanism == mechanism);
+    let iterations = old.map_or(ITERATIONS_MIN, |info| info.iterations);
+    Credential { mechanism, iterations, password }.upsertion(name).map(CredentialChange::Set)
 }

@@ -135,7 +135,15 @@ pub fn documents(text: &str) -> Result<Vec<Node>, Fault> {
     let text = json_as_yaml(text);
     let mut reader = Reader { parser: Parser::new_from_str(&text), anchors: BTreeMap::new(), bytes: 0 };
     let mut documents = Vec::new();
-    while let Some(node) = reader.node(0)? {
+    let with_advice = |mut fault: Fault| {
+        let line = text.lines().nth(fault.line.saturating_sub(1)).unwrap_or_default();
+        // YAML calls brackets and braces the flow style.
+        if fault.reason.contains("flow") && line.contains(super::variables::START) {
+            fault.reason += ". Inside brackets or braces, put a value with a variable in quotes";
+        }
+        fault
+    };
+    while let Some(node) = reader.node(0).map_err(with_advice)? {
         if !matches!(node.content, Content::Null) {
             documents.push(node);
         }

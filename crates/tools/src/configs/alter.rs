@@ -103,7 +103,7 @@ pub async fn run(admin: &Admin, entities: &[Entity], change: &Change) -> Result<
         );
     }
     if *kind == Kind::Topics {
-        crate::own_command::warn(warnings::new_retention(admin, name, &change.fields()).await);
+        warnings::warn_of_new_retention(admin, &[(name.to_string(), change.fields())]).await;
     }
     admin.alter_configs(&resource, &change.operations()).await.map_err(refused)?;
     if *kind == Kind::Brokers {

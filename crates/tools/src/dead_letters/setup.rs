@@ -97,6 +97,10 @@ pub async fn check_name(admin: &Admin, topic: &str) -> Result<(), ToolExit> {
         Some(prefix) if !topic.starts_with(&prefix) => Err(ToolExit::error(format!(
             "The name of a dead letter topic must begin with '{prefix}' ({DEAD_LETTER_PREFIX}), as in {prefix}{topic}."
         ))),
+        None if !topic.starts_with(DEFAULT_PREFIX) => Err(ToolExit::error(format!(
+            "The name of a dead letter topic must begin with '{DEFAULT_PREFIX}', as in {DEFAULT_PREFIX}{topic}. If the \
+             brokers set another {DEAD_LETTER_PREFIX}, you need DescribeConfigs on the cluster to use it."
+        ))),
         _ => Ok(()),
     }
 }

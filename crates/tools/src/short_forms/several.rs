@@ -9,6 +9,11 @@ pub fn split(form: &Form, words: &[String]) -> Vec<Vec<String>> {
     // Only the words that follow the name directly count. A word after a flag was probably meant as its value.
     let is_name = |word: &&String| !word.is_empty() && !word.starts_with('-') && !word.contains('=');
     let end = first + 1 + words[first + 1..].iter().take_while(is_name).count();
+    // The files of `apply` make one plan, or each would delete what the others list.
+    if form.noun == "apply" {
+        let files = words[first..end].iter().flat_map(|path| ["--file".to_owned(), path.clone()]);
+        return vec![[&words[..first], &Vec::from_iter(files), &words[end..]].concat()];
+    }
     let with_name = |name: &String| [&words[..first], std::slice::from_ref(name), &words[end..]].concat();
     // Brokers that leave together need one plan, or replicas would move from one of them to the next.
     // Topics that are consumed together share --follow, --max and --count.

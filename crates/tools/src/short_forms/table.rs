@@ -43,7 +43,7 @@ pub const FORMS: &[Form] = &[
     form("consume", "", "consume", &["--topic", "{}"]).for_name("[TOPIC]...").about(
         "Prints, searches or counts the records of topics up to their ends, decoded with their schemas. Only with --group does it commit offsets.",
         &["pattern", "follow", "group", "last", "max", "since", "until", "partition", "offset", "filter", "search", "search-key",
-          "search-value", "search-header", "field", "match", "count", "group-by", "keys", "headers", "raw", "json", "format",
+          "search-value", "search-header", "field", "match", "count", "group-by", "bucket", "keys", "headers", "raw", "json", "format",
           "key-format", "value-format", "encoding", "value-schema", "value-subject", "value-message", "key-schema",
           "key-subject", "key-message", "schema-registry-url", "command-property"],
     ),
@@ -285,9 +285,9 @@ pub const FORMS: &[Form] = &[
     form("connectors", "restart", "connectors", &["--restart", "--connector", "{}"]).for_name("NAME...").about("Restarts connectors with their tasks.", &[]),
     form("connectors", "acknowledge", "connectors", &["--acknowledge", "--connector", "{}"]).for_name("NAME").about("Takes warnings out of the alerts until they get worse.", &["warning", "ongoing", "json"]),
     form("connectors", "delete", "connectors", &["--delete", "--connector", "{}"]).for_name("NAME...").about("Deletes connectors. Their offsets remain.", &[]),
-    form("apply", "", "apply", &["--file", "{}"]).for_name("[FILE]").about(
-        "Makes topics, users, quotas, the configs of groups, ACLs, schemas and connectors match a YAML or JSON file. FILE may be - for standard input.",
-        &["dry-run", "create-only", "delete", "export", "upgrade-feature", "json", "schema-registry-url", "connect-url"],
+    form("apply", "", "apply", &["--file", "{}"]).for_name("[FILE]...").about(
+        "Makes topics, users, quotas, the configs of groups, ACLs, schemas and connectors match YAML or JSON files. FILE may be a directory, or - for standard input.",
+        &["var-file", "var", "dry-run", "check", "create-only", "delete", "export", "upgrade-feature", "json", "schema-registry-url", "connect-url"],
     ),
     form("profiles", "list", "profiles", &["--list"]).about("Lists the profiles.", &["json"]),
     form("profiles", "show", "profiles", &["--show", "--name", "{}"]).for_name("NAME")

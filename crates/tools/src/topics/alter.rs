@@ -12,7 +12,7 @@ use crate::configs::Change;
 use crate::connecting::block_on;
 use crate::options::{CommandLine, Parsed, flag, text};
 use crate::output::say;
-use crate::{ToolExit, jobs, own_command, spelling};
+use crate::{ToolExit, batches, jobs, spelling};
 
 pub const COMMAND_LINE: CommandLine = CommandLine {
     name: "topics",
@@ -83,19 +83,15 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let metadata = admin.metadata(None).await?;
         let topics = existing(&metadata, parsed)?;
         // The configs come first, because more partitions cannot be undone.
-        if changes_configs {
-            let mut refusals = change::Refusals::default();
-            for name in &topics {
-                let topic = ConfigResource::Topic(name.to_string());
-                refuse_unknown(&admin, &topic, &parsed.values("delete-config")).await?;
-                own_command::warn(warnings::new_retention(&admin, name, &configs.fields()).await);
-                let outcome = admin.alter_configs(&topic, &configs.operations()).await;
-                let outcome = outcome.map_err(|error| missing::config(error, &parsed.values("config")));
-                if refusals.check(name, outcome)? {
-                    say!("Changed the configs of topic {name}.");
-                }
-            }
-            refusals.into_result()?;
+        if changes_configs && let Some(first) = topics.first() {
+            // All topics have the same keys.
+            refuse_unknown(&admin, &ConfigResource::Topic(first.clone()), &parsed.values("delete-config"))
+                .await?;
+            let changes = Vec::from_iter(topics.iter().map(|name| (name.clone(), configs.fields())));
+            warnings::warn_of_new_retention(&admin, &changes).await;
+            let outcomes = batches::alter_configs(&admin, batches::TOPIC, &changes, false).await;
+            change::report(&topics, outcomes, |name| say!("Changed the configs of topic {name}."))
+                .map_err(|error| missing::config(error, &parsed.values("config")))?;
         }
         if parsed.has("partitions") {
             change::add_partitions(&admin, parsed, &metadata, &topics).await?;

@@ -1,5 +1,7 @@
 //! `--alter`, which adds partitions, and `--delete`.
 
+use std::collections::BTreeMap;
+
 use cluster_jobs::topic_owners;
 use protocol::Str;
 use protocol::messages::MetadataResponse;
@@ -7,6 +9,7 @@ use protocol::messages::create_partitions_request::{CreatePartitionsAssignment, 
 
 use super::{create, existing, patterns, warnings};
 use crate::admin::Admin;
+use crate::batches::{self, Outcome};
 use crate::options::Parsed;
 use crate::{ToolExit, own_command};
 
@@ -25,9 +28,11 @@ pub async fn add_partitions(
 ) -> Result<(), ToolExit> {
     let count = parsed.number("partitions")?.unwrap_or(-1);
     let assignment = parsed.value("replica-assignment")?.map(create::assignment).transpose()?;
+    let counts = BTreeMap::from_iter(
+        metadata.topics.iter().map(|topic| (topic.name.as_deref(), topic.partitions.len())),
+    );
     let topic = |name: &String| {
-        let found = metadata.topics.iter().find(|topic| topic.name.as_deref() == Some(name.as_str()));
-        let partition_count = found.map_or(0, |topic| topic.partitions.len());
+        let partition_count = counts.get(&Some(name.as_str())).copied().unwrap_or(0);
         // The assignment lists all partitions from 0 on. The existing ones keep their replicas, so their rows are
         // skipped.
         let added = assignment.as_ref().map(|rows| {
@@ -45,14 +50,11 @@ pub async fn add_partitions(
     for name in names {
         own_command::warn(topic_owners::warning(name));
     }
-    let mut refusals = Refusals::default();
-    for name in names {
-        if refusals.check(name, admin.create_partitions(vec![topic(name)]).await)? {
-            eprintln!("Added partitions to topic {name}.");
-            own_command::warn(Some(warnings::moved_keys(name)));
-        }
-    }
-    refusals.into_result()
+    let outcomes = batches::create_partitions(admin, &Vec::from_iter(names.iter().map(topic)), false).await;
+    Ok(report(names, outcomes, |name| {
+        eprintln!("Added partitions to topic {name}.");
+        own_command::warn(Some(warnings::moved_keys(name)));
+    })?)
 }
 
 pub async fn delete(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
@@ -67,37 +69,23 @@ pub async fn delete(admin: &Admin, parsed: &Parsed) -> Result<(), ToolExit> {
         own_command::warn(topic_owners::warning(name));
     }
     patterns::confirm(parsed, &names, "Delete all that match, with their records?")?;
-    let mut refusals = Refusals::default();
-    for name in &names {
-        if refusals.check(name, admin.delete_topics(std::slice::from_ref(name)).await)? {
-            eprintln!("Deleted topic {name}.");
-        }
-    }
-    refusals.into_result()
+    let outcomes = batches::delete_topics(admin, &names).await;
+    Ok(report(&names, outcomes, |name| eprintln!("Deleted topic {name}."))?)
 }
 
-/// Lets a command go on after a broker has refused one of its topics. The command sends a request for each topic, because
-/// one for all would return only the first error, and not which topics have changed.
-#[derive(Default)]
-pub struct Refusals {
-    first: Option<client::Error>,
-}
-
-impl Refusals {
-    /// Returns whether the topic has changed.
-    pub fn check(&mut self, topic: &str, result: Result<(), client::Error>) -> Result<bool, ToolExit> {
-        match result {
-            Ok(()) => Ok(true),
-            Err(refusal @ client::Error::Broker(..)) => {
-                eprintln!("The request for topic {topic} was refused.");
-                self.first.get_or_insert(refusal);
-                Ok(false)
+/// Calls `changed` for each topic that has changed, and names each that a broker has refused. Returns the error of a
+/// request that has failed as a whole, or else the first refusal.
+pub fn report(names: &[String], outcomes: Vec<Outcome>, changed: impl Fn(&str)) -> Outcome {
+    let mut result = Ok(());
+    for (name, outcome) in names.iter().zip(outcomes) {
+        match outcome {
+            Ok(()) => changed(name),
+            Err(client::Error::Broker(..)) => {
+                eprintln!("The request for topic {name} was refused.");
+                result = result.and(outcome);
             }
-            Err(error) => Err(error.into()),
+            Err(_) => result = outcome,
         }
     }
-
-    pub fn into_result(self) -> Result<(), ToolExit> {
-        self.first.map_or(Ok(()), |refusal| Err(refusal.into()))
-    }
+    result
 }

@@ -1,9 +1,15 @@
 //! Warnings for the changes of a topic that delete or reorder records as a side effect.
 
+use std::collections::BTreeMap;
+
+use protocol::messages::DescribeConfigsRequest;
+use protocol::messages::describe_configs_request::DescribeConfigsResource;
+use protocol::messages::describe_configs_response::DescribeConfigsResourceResult;
+
 use crate::admin::Admin;
+use crate::batches::{ConfigChanges, TOPIC};
 use crate::own_command;
 
-const TOPIC_RESOURCE: i8 = 2;
 /// The `config_source` of a topic's own value.
 pub const OWN_CONFIG: i8 = 1;
 const POLICY: &str = "cleanup.policy";
@@ -15,14 +21,37 @@ pub fn moved_keys(topic: &str) -> String {
     )
 }
 
-/// A warning if `changes`, which are not made yet, let retention delete from a topic that was only compacted. A key
-/// without a value gets its default.
-pub async fn new_retention(admin: &Admin, topic: &str, changes: &[(&str, Option<&str>)]) -> Option<String> {
-    if !own_command::is_running() || changes.iter().all(|(key, _)| *key != POLICY) {
-        return None;
+/// Warns if the changes, which are not made yet, let retention delete from a topic that was only compacted.
+pub async fn warn_of_new_retention(admin: &Admin, topics: &[ConfigChanges<'_>]) {
+    let with_policy = topics.iter().filter(|(_, changes)| changes.iter().any(|(key, _)| *key == POLICY));
+    let topics = BTreeMap::from_iter(with_policy.map(|(name, changes)| (name.as_str(), changes)));
+    if !own_command::is_running() || topics.is_empty() {
+        return;
     }
+    let resources = topics.keys().map(|name| DescribeConfigsResource {
+        resource_type: TOPIC,
+        resource_name: (*name).into(),
+        configuration_keys: None,
+    });
+    let request = DescribeConfigsRequest {
+        resources: resources.collect(),
+        include_synonyms: true,
+        include_documentation: false,
+    };
     // The change itself reports a missing topic or permission.
-    let configs = admin.configs(TOPIC_RESOURCE, &[topic.to_owned()], true).await.ok()?.pop()?.configs;
+    let Ok(response) = admin.call(&request).await else { return };
+    for result in response.results {
+        if let Some((name, changes)) = topics.get_key_value(result.resource_name.as_str()) {
+            own_command::warn(new_retention(name, &result.configs, changes));
+        }
+    }
+}
+
+fn new_retention(
+    topic: &str,
+    configs: &[DescribeConfigsResourceResult],
+    changes: &[(&str, Option<&str>)],
+) -> Option<String> {
     let current = |key: &str| configs.iter().find(|config| &*config.name == key);
     let changed = |key: &str| match changes.iter().find(|(name, _)| *name == key) {
         Some((_, Some(value))) => Some(*value),

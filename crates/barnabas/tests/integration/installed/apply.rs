@@ -1,6 +1,7 @@
 //! Tests `barnabas apply` and its run at startup.
 
-use super::secured::{AS_ADMIN, secured_node};
+use super::http::Http;
+use super::secured::{AS_ADMIN, secured_node, until};
 use super::user::{User, unused_ports, wait_until};
 
 const SAMPLE: &str = include_str!("../../../../tools/testdata/cluster.yaml");
@@ -100,4 +101,82 @@ fn passwords_are_compared_and_the_caller_keeps_its_access() {
         &format!("{as_alice} --create-only <<< 'topics: [name: orders]'"),
         "Describe --topic orders",
     );
+}
+
+#[test]
+fn a_team_manages_its_prefix_with_only_its_own_rights() {
+    let user = User::new();
+    let _node = secured_node(&user);
+    std::fs::create_dir(user.path("shop")).unwrap();
+    let write = |name: &str, text: &str| std::fs::write(user.path(name), text).unwrap();
+    write(
+        "platform.yaml",
+        "topics: [name: billing.a, name: shop.old]\nusers: [{name: alice, password: {env: WORD}}]\nacls:\n\
+         - {principal: 'User:alice', topic: shop., patternType: prefixed, operations: All}\n\
+         - {principal: 'User:alice', group: shop., patternType: prefixed, operations: All}\n\
+         - {principal: 'User:alice', topic: billing.a, operations: All}",
+    );
+    user.run(0, &format!("{AS_ADMIN} WORD='a b' barnabas apply platform.yaml"));
+    until(&user, "barnabas topics list --command-config alice.properties", "shop.old");
+    write("shop/topics.yaml", "prefix: shop.\ntopics:\n- name: shop.a\n  partitions: ${var.count}\n...");
+    write("shop/prod.yaml", "count: 2");
+    write(
+        "queue.json",
+        r#"{"groups": [{"name": "shop.q", "config": {"share.auto.offset.reset": "earliest"}}]}"#,
+    );
+    let apply = |code, flags: &str, part: &str| {
+        let line = "barnabas apply shop queue.json --delete topics,configs --command-config alice.properties";
+        user.expect(code, &format!("{line} {flags}"), part)
+    };
+    apply(1, "", "the variable count is not defined");
+    apply(2, "--var-file shop/prod.yaml --check", "Drift in 3 resources");
+    apply(0, "--var-file shop/prod.yaml", "2 created, 0 updated, 1 deleted.");
+    apply(0, "--var-file shop/prod.yaml --check", "No drift.");
+    apply(2, "--var-file shop/prod.yaml --var count=3 --check", "partitions: 2 -> 3");
+    user.expect(0, &format!("{AS_ADMIN} barnabas topics list"), "billing.a\norders\nshop.a\n");
+
+    write("queue.json", r#"{"groups": [{"name": "shop.q", "deadLetterTopic": "shop.dlq"}]}"#);
+    apply(1, "--var count=2", "must begin with 'dlq.'");
+    write("queue.json", r#"{"groups": [{"name": "shop.q", "config": {}}]}"#);
+    apply(0, "--var count=2", "share.auto.offset.reset: earliest -> (removed)");
+    write("shop/topics.yaml", "{prefix: shop., topics: []}");
+    apply(1, "", "shop/topics.yaml lists no topic");
+
+    let rules = "{quotas: [{user: 'User:a', config: {request_percentage: 1}}], \
+                 acls: [{principal: 'User:a', topic: a, host: localhost, operations: Read}]}";
+    write("rules.yaml", rules);
+    let refused = user.expect(1, &format!("{AS_ADMIN} barnabas apply rules.yaml"), "never matches the host");
+    assert!(refused.contains("is a principal"), "{refused}");
+}
+
+#[test]
+fn many_changes_take_few_requests() {
+    let user = User::new();
+    let port = unused_ports();
+    let node = user.start(&format!("barnabas server --override barnabas.metrics.listener=127.0.0.1:{port}"));
+    let list = |item: fn(usize) -> String| Vec::from_iter((0..30).map(item)).join(", ");
+    let file = format!(
+        "{{topics: [{}], quotas: [{}], groups: [{}]}}",
+        list(|n| format!("name: t{n}")),
+        list(|n| format!("{{user: u{n}, config: {{request_percentage: 1}}}}")),
+        list(|n| format!("{{name: g{n}, config: {{share.auto.offset.reset: earliest}}}}")),
+    );
+    std::fs::write(user.path("many.yaml"), file).unwrap();
+    for line in [
+        "apply many.yaml",
+        "topics alter 't.+' --config retention.ms=2d --partitions 2",
+        "topics delete 't.+'",
+    ] {
+        user.run(0, &format!("barnabas {line} --bootstrap-server 127.0.0.1:{}", node.port));
+    }
+    let metrics = Http::default().get(&format!("http://127.0.0.1:{port}/metrics"));
+    for name in
+        ["CreateTopics", "CreatePartitions", "DeleteTopics", "IncrementalAlterConfigs", "AlterClientQuotas"]
+    {
+        let label = format!("request=\"{name}\"");
+        let lines = metrics.lines().filter(|line| line.starts_with("kafka_network_requestmetrics_requests"));
+        let counts = lines.filter(|line| line.contains(&label)).filter_map(|line| line.rsplit(' ').next());
+        let count: u32 = counts.map(|count| count.parse::<u32>().unwrap()).sum();
+        assert!((1..10).contains(&count), "{name}: {count}");
+    }
 }
