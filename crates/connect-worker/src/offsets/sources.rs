@@ -171,7 +171,7 @@ pub async fn change(config: &ConnectorConfig, wanted: Option<Vec<ConnectorOffset
     let offsets = SourceOffsets::new(config)?;
     let stores = offsets.fresh_stores().await?;
     let is_reset = wanted.is_none();
-    let changes = wanted.unwrap_or_else(|| {
+    let mut changes = wanted.unwrap_or_else(|| {
         let partitions = stores.iter().flat_map(|store| lock(&store.table).partitions(&config.name));
         partitions.map(|partition| ConnectorOffset { partition, offset: None }).collect()
     });
@@ -186,6 +186,20 @@ pub async fn change(config: &ConnectorConfig, wanted: Option<Vec<ConnectorOffset
     let (own, Some(class)) = (config.of_plugin()?, config.plugin.source()) else { return Ok(false) };
     let is_complete =
         class.alter_offsets(&own, &typed).await.map_err(|error| Error::Failed(error.to_string()))?;
+    // These notes are about the topics, and not about the place in the log. Users do not see them, so cannot repeat them.
+    if !is_reset && crate::change_events::is_cdc_source(&config.plugin) {
+        for change in &mut changes {
+            let Some(offset) = &mut change.offset else { continue };
+            let key = usual_key(&config.name, change.partition.as_ref());
+            // A damaged offset has no notes, and must stay replaceable.
+            let stored = offsets.find(Some(&[key])).await.unwrap_or_default();
+            for (name, note) in stored.into_values().flat_map(|(_, stored)| stored) {
+                if name.starts_with(super::NOTE_PREFIX) {
+                    offset.entry(name).or_insert(note);
+                }
+            }
+        }
+    }
     if config.shared.settings.exactly_once == ExactlyOnce::Enabled {
         let mut producer = source::transactional_producer(config, 0).await?;
         let transaction = producer.begin().await.map_err(|error| source::transaction_error(&error.0))?;

@@ -151,6 +151,11 @@ impl<'a> Gaps<'a> {
         if self.key_schemas.get(&record.topic) == Some(schema) {
             return;
         }
+        // A key that needs 64 bits had no bytes before its column was widened, and our CDC sources keep all others.
+        let mut values = record.key.value.as_struct().into_iter().flat_map(|key| key.values());
+        if values.any(|value| value.as_i64().is_some_and(|number| i32::try_from(number).is_err())) {
+            return;
+        }
         let earlier = self.key_schemas.insert(Arc::clone(&record.topic), schema.clone());
         // A schema with another name belongs to another table that shares the topic.
         if earlier.is_some_and(|earlier| earlier.name() == schema.name())
