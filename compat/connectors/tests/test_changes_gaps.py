@@ -52,9 +52,12 @@ class Source:
     def warnings(self):
         return [text for job in self.worker.jobs(self.name) for text in job.get("warnings", [])]
 
-    def named(self, verb):
-        """The tables whose topics `lack` or `keep` rows."""
-        return set(re.findall(rf"topic of \w+\.(\w+) may {verb}", " ".join(self.warnings())))
+    def lacking(self):
+        """The tables whose topics may lack rows."""
+        return set(re.findall(r"topic of \w+\.(\w+) may lack", " ".join(self.warnings())))
+
+    def refusal(self, words):
+        until(f"a refusal with {words}", lambda: words in self.worker.failure(self.name))
 
 
 @pytest.fixture(params=["postgres", "mariadb"])
@@ -73,7 +76,7 @@ def test_additions_to_the_filters_and_ddl_get_a_snapshot(source):
     assert source.rows("added", 1) == source.rows("wider", 2)[1:] == [{"id": 1, "n": 1}]
     source.sql("alter table same add x int default 7")
     assert source.rows("same", 2) == [{"id": 1, "n": 1}, {"id": 1, "n": 1, "x": 7}]
-    assert source.named("lack") == set()
+    assert source.lacking() == set()
 
 
 def test_an_added_table_without_a_key_stops_the_task(source):
@@ -103,7 +106,7 @@ def test_an_incremental_snapshot_reads_equal_and_null_keys(source):
 
 
 def changes(is_postgres):
-    """By the name of a table with one row: its DDL, where `@` is the name, and the verbs of its warnings."""
+    """By the name of a table with one row: its DDL, where `@` is the name, and `lack` if it gives a warning."""
 
     def retype(column, kind):
         return f"alter table @ alter {column} type {kind}" if is_postgres else f"alter table @ modify {column} {kind}"
@@ -113,7 +116,8 @@ def changes(is_postgres):
         "wider": ("; ".join(retype(*pair) for pair in wider), ""),
         "to_text": (retype("n", "varchar(20)"), ""),
         "to_time": (retype("day", "timestamp(3)" if is_postgres else "datetime(3)"), ""),
-        "nullable": ("alter table @ add x int default null; alter table @ alter x set default 1", ""),
+        "nullable": ("alter table @ add x varchar(9) default null; alter table @ alter n set default 1", ""),
+        "later": ("alter table @ add x int; alter table @ alter x set default 1", "lack"),
         "fewer": ("alter table @ drop n; create unique index @_s on @ (s)", ""),
         "emptied": ("delete from @; alter table @ add x int default 1; insert into @ (id) values (2)", ""),
         "sibling": ("create table @2 (id int); alter table @2 add primary key (id); insert into @2 values (1)", ""),
@@ -125,12 +129,12 @@ def changes(is_postgres):
         "again": ("alter table @ drop n; alter table @ add n int", "lack"),
         "rekeyed": (
             f"alter table @ drop {'constraint @_pkey' if is_postgres else 'primary key'}, add primary key (n)",
-            "lack keep",
+            "lack",
         ),
-        "recreated": ("drop table @; create table @ (id int primary key)", "keep"),
+        "recreated": ("drop table @; create table @ (id int primary key)", ""),
         "swapped": (
             "create table other (id int); insert into other values (5); drop table @; alter table other rename to @",
-            "lack keep",
+            "lack",
         ),
     }
     if not is_postgres:
@@ -165,10 +169,10 @@ def test_only_ddl_that_changes_existing_rows_is_a_gap(source, is_stopped):
             source.sql(statement)
     if is_stopped:
         source.resume()
-    expected = {verb: {table for table, (_, verbs) in cases.items() if verb in verbs} for verb in ["lack", "keep"]}
-    until("the warnings", lambda: all(source.named(verb) == tables for verb, tables in expected.items()))
+    expected = {table for table, (_, verb) in cases.items() if verb}
+    until("the warnings", lambda: source.lacking() == expected)
     source.snapshot(1, "constant")
-    until("one warning to go", lambda: source.named("lack") == expected["lack"] - {"constant"})
+    until("one warning to go", lambda: source.lacking() == expected - {"constant"})
 
 
 @pytest.mark.full
@@ -189,10 +193,7 @@ def test_partitions_and_tables_that_join_a_publication_with_rows(source):
         create table late (id int); insert into late values (1); {add} late;
         create table young (id int); {add} young; insert into young values (1); alter table young add n int default 1"""
     )
-    until(
-        "the warnings",
-        lambda: (source.named("lack"), source.named("keep")) == ({"joined", "late", "young"}, {"shrunk"}),
-    )
+    until("the warnings", lambda: source.lacking() == {"joined", "late", "young"})
 
 
 @pytest.mark.full
@@ -263,20 +264,118 @@ def test_the_defaults_of_the_server_change_no_read(source):
 
 @pytest.mark.full
 @pytest.mark.parametrize("source", ["postgres"], indirect=True)
-def test_a_table_that_is_published_again_and_a_truncated_partition_are_gaps(source):
-    tables = ["again", "part", "whole", "vacuumed"]
-    for table in tables:
-        source.sql(f"create table {table} (id int primary key) partition by list (id)")
-        for id in range(3):
-            source.sql(f"create table {table}{id} partition of {table} for values in ({id})")
-        source.sql(f"insert into {table} values (0), (1)")
+def test_a_table_that_is_published_again_is_a_gap(source):
     publication = f"publication {source.config['publication.name']}"
-    source.sql(f"create {publication} for table signals, {', '.join(tables)} with (publish_via_partition_root)")
-    source.config |= {"snapshot.mode": "no_data", "skipped.operations": "t"}
+    source.sql(f"create table t (id int primary key); insert into t values (1); create {publication} for table t")
+    source.config["snapshot.mode"] = "no_data"
     source.start()
     source.stop()
-    source.sql(f"alter {publication} drop table again; delete from again; alter {publication} add table again")
-    source.sql("truncate part0; insert into part values (0); truncate whole")
-    source.sql("vacuum full vacuumed1, vacuumed2")
+    source.sql(f"alter {publication} drop table t; delete from t; alter {publication} add table t")
     source.resume()
-    until("the warnings", lambda: (source.named("lack"), source.named("keep")) == ({"again"}, {"part"}))
+    until("the warning", lambda: source.lacking() == {"t"})
+
+
+@pytest.mark.parametrize("source", ["postgres"], indirect=True)
+@pytest.mark.parametrize(
+    "removal",
+    [
+        "truncate t0",
+        pytest.param("drop table t0", marks=pytest.mark.full),
+        pytest.param("alter table t detach partition t0", marks=pytest.mark.full),
+    ],
+)
+def test_only_a_partition_that_loses_rows_stops_the_task(source, removal):
+    source.sql("create table t (id int primary key) partition by list (id)")
+    for id in range(5):
+        source.sql(f"create table t{id} partition of t for values in ({id})")
+    source.sql("insert into t values (0), (1); analyze t")
+    source.config |= {"publish.via.partition.root": True, "table.include.list": "public.t"}
+    source.start()
+    source.stop()
+    source.sql("vacuum full t0, t2")
+    source.sql("drop table t3; alter table t detach partition t4; insert into t values (2)")
+    source.resume()
+    assert len(source.rows("t", 3)) == 3
+    source.sql(removal)
+    source.refusal("keep rows for which the log has no deletes")
+
+
+@pytest.mark.parametrize(
+    ("change", "words", "is_stopped"),
+    [
+        ("drop table t; create table t (id int primary key, n int)", "was replaced", False),
+        ("alter table t rename to old; alter table other rename to t", "was replaced", True),
+        ("alter table t drop KEY, add primary key (n)", "another key", False),
+    ],
+)
+def test_old_rows_that_would_stay_in_a_copy_stop_the_task(source, change, words, is_stopped):
+    for table in ["t", "other"]:
+        source.sql(f"create table {table} (id int primary key, n int); insert into {table} values (1, 1)")
+    source.config["table.exclude.list"] = ".*other,.*old"
+    source.start()
+    if is_stopped:
+        source.stop()
+    source.sql(change.replace("KEY", "constraint t_pkey" if source.is_postgres else "primary key"))
+    source.sql("insert into t values (2, 2)")
+    if is_stopped:
+        source.resume()
+    source.refusal(words)
+    assert source.rows("t", 1) == [{"id": 1, "n": 1}]
+    source.resume({"barnabas.accept.losses": "skipped-changes"})
+    until("the next row", lambda: {"id": 2, "n": 2} in source.rows("t", 1))
+
+
+def test_a_dropped_table_and_one_without_records_stop_nothing(source):
+    for table in ["gone", "blank", "last"]:
+        source.sql(f"create table {table} (id int primary key, n int)")
+    source.sql("insert into gone values (1, 1)" + "; alter table gone replica identity full" * source.is_postgres)
+    source.start()
+    source.stop()
+    source.sql("insert into gone values (2, 2); drop table gone; drop table blank")
+    source.sql("create table blank (n int primary key); insert into blank values (1); insert into last values (1, 1)")
+    source.resume()
+    assert source.rows("last", 1) and source.rows("blank", 1) and source.warnings() == []
+    assert [record.key() is None for record in source.kafka.records(f"{source.name}.{source.space}.gone")] == [
+        False
+    ] * 2
+
+
+@pytest.mark.parametrize("source", ["mariadb"], indirect=True)
+@pytest.mark.parametrize("more", [{}, {"column.exclude.list": r".*\.t\.mail"}])
+def test_online_schema_changes_neither_stop_the_task_nor_leak(source, more):
+    source.sql("create table t (id int primary key, mail text); insert into t values (1, 'a')")
+    source.start(more)
+    swaps = [
+        ("_t_gho", "create table _t_del (id int); drop table _t_del; rename table t to _t_del, _t_gho to t"),
+        ("_t_gho", "drop table _t_del; alter table t rename _t_del; alter table _t_gho rename t"),
+        ("_t_new", "rename table t to _t_old, _t_new to t; drop table _t_old"),
+        ("_t_new", "drop table t; rename table _t_new to t"),
+    ]
+    for step, (copy, swap) in enumerate(swaps):
+        source.sql(f"create table {copy} like t; alter table {copy} add c{step} int default 7")
+        source.sql(f"insert into {copy} (id, mail) select id, mail from t; {swap}")
+        until("the new column", lambda step=step: source.rows("t", 1)[-1].get(f"c{step}") == 7)
+    assert bool(source.kafka.records(f"{source.name}.{source.space}._t_gho")) != bool(more)
+
+
+@pytest.mark.parametrize(
+    "rename",
+    [
+        "alter table t drop n; alter table t rename column mail to contact; insert into t values (2, 'secret')",
+        "alter table t rename to u; insert into u values (2, 2, 'secret')",
+    ],
+)
+def test_a_rename_while_the_task_is_down_reveals_no_hidden_column(source, rename):
+    source.sql("create table t (id int primary key, n int, mail text); insert into t values (1, 1, 'secret')")
+    source.config["column.exclude.list"] = r".*\.t\.mail"
+    source.start()
+    source.stop()
+    # The offset keeps its notes when a user sets it.
+    path = f"/connectors/{source.name}/offsets"
+    source.worker.ask("PATCH", path, source.worker.ask("GET", path))
+    source.sql(rename)
+    source.resume()
+    source.refusal("but not under its new name")
+    for table in "tu":
+        records = source.kafka.records(f"{source.name}.{source.space}.{table}")
+        assert not any(b"secret" in record.value() for record in records)

@@ -1,14 +1,18 @@
 """The source of MariaDB's and MySQL's changes writes the right rows, or its status says why it cannot."""
 
+import base64
 import contextlib
 import json
 import shutil
+import ssl
 import subprocess
+import urllib.request
 
 import pytest
 from binlog_source import Source
 
-from harness.process import until
+from harness.kafka import BINARY
+from harness.process import free_port, is_listening, secure_cluster, start_node, until
 from systems.mysql import MariaDb, MySql, MySql57
 
 
@@ -110,7 +114,9 @@ def test_a_cascade_from_a_table_that_is_not_captured_stops_the_task(mariadb, kaf
     source.sql("create table t (id int primary key, n int); insert into t values (1, 1), (2, 2)")
     source.start({"table.include.list": f"{name}.child"})
     rule = "constraint up foreign key (id) references t (id) on delete cascade on update cascade"
-    source.sql(f"create table child (id int primary key, {rule}); update t set n = 3; insert into child values (1)")
+    source.sql(f"create table child (id int primary key, {rule}); update t set n = 3")
+    # No row has a child yet.
+    source.sql("insert into t values (3, 3); delete from t where id = 3; insert into child values (1)")
     assert source.ids("child", 1) == [1]
     assert f"foreign key up of {name}.child" in validate(source)
     source.sql("update t set id = 5 where id = 1; insert into child values (2)")
@@ -210,7 +216,7 @@ def test_rows_that_mariadb_logs_and_rolls_back_get_no_records(mariadb, kafka, wo
 
 
 @pytest.mark.full
-def test_tables_that_the_user_cannot_see_are_a_warning(source):
+def test_tables_that_the_user_cannot_see_are_a_warning_or_refused(source):
     user = source.name
     source.sql(f"create table hidden (id int); create user {user} identified by 'own-secret'")
     source.sql(f"grant reload, replication slave, replication client on *.* to {user}; grant select on t to {user}")
@@ -218,9 +224,10 @@ def test_tables_that_the_user_cannot_see_are_a_warning(source):
     source.warning(f"SELECT on all of {source.name},")
     assert "SELECT on all" in validate(source, {"table.include.list": f"{source.name}.*"})
     assert "SELECT on all" not in validate(source, {"table.include.list": f"{source.name}.t"})
+    assert f"hides {source.name}.hidden from" in validate(source, {"table.include.list": f"{source.name}.hidden"})
     source.sql(f"grant select on {source.name}.* to {user}")
     assert "SELECT on all" not in validate(source)
-    assert "SELECT on all of unseen," in validate(source, {"database.include.list": f"{source.name},unseen"})
+    assert "hides unseen from" in validate(source, {"database.include.list": f"{source.name},unseen"})
 
 
 def test_rows_follow_the_row_metadata_after_unlogged_ddl(source):
@@ -472,3 +479,31 @@ def test_an_incremental_snapshot_with_awkward_keys(source):
     assert source.rows("nulls", 2) == [{"a": 1}, {"a": None}]
     counts = {kind: len(source.rows(f"k{at}", 1)) for at, kind in enumerate(keys)}
     assert counts == {kind: len(values) for kind, values in keys.items()}
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("names_brokers", [True, False])
+def test_the_schema_history_uses_the_connectors_login_on_a_secured_node(mariadb, folder, name, names_brokers):
+    rest = f"https://localhost:{free_port()}"
+    lines = [f"connect.listeners={rest}", f"barnabas.console.listener=127.0.0.1:{free_port()}"]
+    lines += [f"barnabas.schema.registry.listener=127.0.0.1:{free_port()}"]
+    port = next(first for first in iter(free_port, None) if not is_listening(first + 1))
+    admin = secure_cluster(BINARY, folder / "cluster", 1, port, lines)
+    login = base64.b64encode(f"admin:{admin['sasl.password']}".encode()).decode()
+    context = ssl.create_default_context(cafile=admin["ssl.ca.location"])
+
+    def ask(path, body=None):
+        headers = {"Authorization": f"Basic {login}", "Content-Type": "application/json"}
+        data = body and json.dumps(body).encode()
+        request = urllib.request.Request(f"{rest}/connectors{path}", data, headers, method="PUT" if body else "GET")
+        with urllib.request.urlopen(request, context=context, timeout=60) as answer:
+            return answer.read().decode()
+
+    mariadb.sql(f"create database {name}")
+    mariadb.script("create table t (id int primary key); insert into t values (1)", name)
+    config = mariadb.source(name, admin["bootstrap.servers"], "MariaDbConnector") | {"database.include.list": name}
+    if not names_brokers:
+        del config["schema.history.internal.kafka.bootstrap.servers"]
+    with start_node(BINARY, folder / "cluster/node-1.properties"):
+        until("the connector", lambda: ask(f"/{name}/config", config), ignored=(OSError,))
+        until("the row", lambda: f"{name}.{name}.t" in ask(f"/{name}/topics"))

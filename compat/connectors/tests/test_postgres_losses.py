@@ -95,7 +95,7 @@ def test_what_the_publication_lacks_is_a_warning_while_it_lasts(shop):
         create publication {shop.name} for table t (id, n) with (publish = 'insert, update')"""
     )
     assert "public.typo" in shop.worker.validation_warnings(shop.config({"table.include.list": "public.t,public.typo"}))
-    assert "public.t.twice, public.t.unlisted" in shop.worker.validation_warnings(shop.config())
+    assert "columns public.t.unlisted," in shop.worker.validation_warnings(shop.config())
     shop.run(OFTEN | {"column.exclude.list": "public.t.twice"})
     shop.sql("create table late (id int primary key)")
     for words in ["no changes of public.late.", "columns public.t.unlisted,", "operations: delete."]:
@@ -149,7 +149,9 @@ def test_a_renamed_column_does_not_escape_its_exclusion(shop):
 
 
 def test_no_automatic_snapshot_reads_what_the_publication_leaves_out(shop):
-    shop.sql("create table t (id int primary key); create table u (like t including all); insert into u values (1), (9)")
+    shop.sql(
+        "create table t (id int primary key); create table u (like t including all); insert into u values (1), (9)"
+    )
     shop.sql(f"create publication {shop.name} for table t")
     shop.run(OFTEN)
     shop.sql("insert into t values (1)")
@@ -226,7 +228,53 @@ def test_skipped_deletes_need_no_key(shop):
     until("the insert", lambda: shop.events("t", 1)[-1] == ("c", {"id": 2, "number": 6}))
 
 
-def test_a_generated_column_fails_a_change(shop):
+def test_an_update_that_may_hide_a_new_key_stops_the_task(shop):
+    shop.sql("create table t (id int primary key, mail text not null unique); insert into t values (1, 'a')")
+    shop.sql("alter table t replica identity using index t_mail_key")
+    shop.run()
+    shop.sql("insert into t values (2, 'b')")
+    shop.values("t", 2)
+    shop.sql("update t set id = 10 where id = 1")
+    assert "lacks the old value of the key column id" in lasting_failure(shop)
+    assert compacted(shop, "t").keys() == {1, 2}
+    shop.resume({"message.key.columns": "public.t:id"})
+    until("the update", lambda: 10 in compacted(shop, "t"))
+
+
+def test_generated_columns_and_large_values_are_read_in_batches(folder, kafka, worker, name):
+    with Postgres(folder / "server", {"log_statement": "all", "logging_collector": "on"}) as server:
+        shop = Shop(server, kafka, worker, name)
+        shop.sql("create table t (id int primary key, twice int generated always as (n * 2) stored, n int, s text)")
+        shop.sql("alter table t alter s set storage external; insert into t values (0, default, 0, '')")
+        shop.run({"value.converter.schemas.enable": True})
+        shop.values("t", 1)
+        shop.sql("insert into t (id, n, s) select i, 1, repeat(i::text, 3000) from generate_series(1, 300) i")
+        shop.sql("update t set n = id; delete from t where id = 7")
+        values = shop.values("t", 604)
+        assert values[0]["schema"] == values[-2]["schema"] and warnings(shop) == ""
+        rows = {row["id"]: row for value in values if (row := value["payload"]["after"]) and row["id"] != 7}
+        assert sorted(tuple(row.values()) for row in rows.values()) == shop.sql("select * from t order by id")
+        log = "".join(path.read_text() for path in (folder / "server/data/log").iterdir())
+        assert 0 < sum("tableoid" in line for line in log.splitlines()) < 150
+        shop.worker.ask("DELETE", f"/connectors/{name}")
+
+
+def test_a_table_without_a_key_is_copied_until_it_gets_an_update(shop):
+    shop.sql("create table t (id int primary key); create table log (n int); insert into log values (1)")
+    assert "Only the inserts of public.log" in shop.worker.validation_warnings(shop.config(UNSET))
+    shop.run(OFTEN | UNSET)
+    shop.values("log", 1)
+    shop.sql("insert into log values (2); insert into t values (1); update t set id = 2")
+    assert shop.events("log", 2) == [("r", {"n": 1}), ("c", {"n": 2})]
+    until("the update", lambda: compacted(shop, "t").keys() == {2})
+    assert warnings(shop) == ""
+    shop.stop()
+    shop.sql("update log set n = 3")
+    shop.resume(OFTEN | UNSET)
+    assert "Rows of public.log were updated or deleted" in lasting_failure(shop)
+
+
+def test_a_generated_key_fails_a_change(shop):
     shop.sql("create table t (n int, m int, id int generated always as (n + m) stored, primary key (n, id))")
     shop.run()
     shop.sql("insert into t values (1, 1); update t set m = 2")
@@ -304,7 +352,6 @@ def test_without_a_list_the_publication_chooses_the_tables(shop):
 
 def test_a_publication_that_nobody_has_chosen_blocks_no_table(shop):
     shop.sql("create table t1 (id int primary key); create table roles (id int)")
-    assert "updates and deletes on public.roles," in str(shop.worker.problems(shop.config(UNSET)))
     shop.run(OFTEN | UNSET | {"table.include.list": r"public.t\d"})
     shop.sql("delete from roles; create table t2 (id int primary key); insert into t2 values (1)")
     shop.sql("create table t3 (id int)")
@@ -431,15 +478,13 @@ def test_unchecked_not_null_and_generated_columns_of_version_18(newest, kafka, w
     shop.run()
     shop.values("t", 1)
     shop.sql("insert into t values (2, 2)")
-    assert "public.t.thrice is a generated column" in lasting_failure(shop)
-    shop.resume({"barnabas.accept.losses": "omitted-field"})
-    rows = [{"id": 1, "n": None, "twice": 2, "thrice": 3}, {"id": 2, "n": 2, "twice": 4}]
+    rows = [{"id": 1, "n": None, "twice": 2, "thrice": 3}, {"id": 2, "n": 2, "twice": 4, "thrice": 6}]
     until("the rows", lambda: list(compacted(shop, "t").values()) == rows)
     # This version skips changes without an error while their publication is missing.
     until("an offset", lambda: offset(shop) and "snapshot" not in offset(shop))
     shop.stop()
     shop.sql(f"drop publication {name}")
-    shop.resume({"barnabas.accept.losses": "omitted-field"})
+    shop.resume()
     worker.warning(name, "was missing")
 
 

@@ -1,8 +1,7 @@
 """A table and its pipeline change at random, and the configs say nothing about losses. After ordinary changes, which
 include rollbacks, late commits and crashes, the copy is equal and no status complains. After one further change of the
 table that a pipeline may be unable to follow, the copy is equal, or a task has failed before a wrong row was written.
-Where Kafka itself has lost or reordered records, a stop would only lose more, so a warning is enough. The CDC
-sources also only warn of the rows that a dropped table or a changed key leaves in the copy.
+Where Kafka itself has lost or reordered records, a stop would only lose more, so a warning is enough.
 
 `SEEDS=100-120 pytest tests/test_random_histories.py -k postgres-mariadb` tries other seeds.
 """
@@ -62,9 +61,6 @@ class Pipeline:
         self.source, self.sink, self.stage = name, f"{name}-sink", 0
         self.topic = topic_of(table, name)
         self.partitions = dice.choice([1, 1, 3, 6])
-        if table.is_polled:
-            # The JDBC source's records have no key, so only one partition keeps the order of a row's changes.
-            self.partitions = 1
         kafka.create(self.topic, self.partitions)
         config = (polling_source_config if table.is_polled else source_config)(dice, table.database, kafka, name)
         config |= {"status.update.interval.ms": 100} if "slot.name" in config else {}
@@ -177,7 +173,7 @@ def test_the_copy_is_equal_or_the_task_stops_in_time(request, kind, source, sink
         ordinary = [table.widen] * 4 + [table.add_column, table.drop_column, table.allow_null, table.commit_late]
         ordinary += [pipeline.change_tasks, pipeline.restart_worker, pipeline.stop_one, pipeline.assert_equal]
         ordinary += [table.truncate] if pipeline.can_truncate else []
-        ordinary += [table.widen_key] if pipeline.partitions == 1 else []
+        ordinary += [table.widen_key] if pipeline.partitions == 1 or not table.is_polled else []
         for change in dice.choices(ordinary, k=14):
             print(change.__name__)
             change()
@@ -201,11 +197,10 @@ def test_the_copy_is_equal_or_the_task_stops_in_time(request, kind, source, sink
             # Polling sees no deletes and no rewritten rows, and sees a new column only while it runs.
             visible = [table.add_filled_column, table.rename_column, pipeline.expire_records, pipeline.recreate_topic]
             hazards = [pair for pair in hazards if pair[0] in visible]
-        only_warned = [table.change_key, table.recreate]
         hazard, complaint = hazards[seed % len(hazards)]
         if dice.random() < 0.5 and hazard.__self__ is table and not table.is_polled:
             pipeline.stop_one()
         print(hazard.__name__)
         hazard()
         table.write()
-        pipeline.assert_equal(unless=complaint, may_only_warn=hazard.__self__ is pipeline or hazard in only_warned)
+        pipeline.assert_equal(unless=complaint, may_only_warn=hazard.__self__ is pipeline)

@@ -3,8 +3,9 @@
 //! Configs also list dropped and future columns, and wildcards match more than their authors think of. So only a column
 //! that an entry spells out, or nearly so, is a leak. The other cases are warnings.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
-use std::sync::PoisonError;
+use std::sync::{MutexGuard, PoisonError};
 
 use connect_api::{Loss, Regex, Result, Type};
 
@@ -13,6 +14,16 @@ use crate::{Consent, Settings, TableDefinition, TableId};
 
 /// Shorter names differ in one letter without being typos.
 const TYPO_LENGTH_MIN: usize = 3;
+/// Each stored offset repeats the columns of the tables with a hidden one.
+const STORED_BYTES_MAX: usize = 64 << 10;
+
+/// The last seen columns of each table with a hidden one.
+#[derive(Default)]
+pub(crate) struct HidingTables {
+    /// By [`TableId::quoted`].
+    columns: BTreeMap<String, Vec<String>>,
+    has_changed: bool,
+}
 
 impl Settings {
     /// Whether a mask or an exclusion matches the column.
@@ -97,25 +108,85 @@ impl Settings {
         Ok(())
     }
 
-    /// Refuses a visible column that has taken the place of a hidden one since this task last saw the table.
+    /// Refuses a column that is hidden under the table's old name, but not under its new one.
+    pub fn check_renamed_table<'a>(
+        &self,
+        old: &TableId,
+        new: &TableId,
+        mut columns: impl Iterator<Item = &'a str>,
+    ) -> Result<()> {
+        match columns.find(|name| self.hides_column(old, name) && self.shows_column(new, name)) {
+            Some(name) if self.captures(new) => self.check_leak(
+                format_args!("{old}.{name} is masked or excluded, but not under its new name {new}.{name}"),
+                "add the new name to the setting",
+            ),
+            _ => Ok(()),
+        }
+    }
+
+    pub(crate) fn check_renamed_column(&self, table: &TableId, old: &str, new: &str) -> Result<()> {
+        if !self.hides_column(table, old) || !self.shows_column(table, new) {
+            return Ok(());
+        }
+        self.check_leak(
+            format_args!("{table}.{old} is masked or excluded, but not under its new name {new}"),
+            "add the new name to the setting, or remove the old one if that column was dropped",
+        )
+    }
+
+    /// Refuses a visible column that has taken the place of a hidden one since the connector last saw the table.
     fn check_renames(&self, table: &TableId, names: &[&str]) -> Result<()> {
-        let mut tables = self.hiding_tables.lock().unwrap_or_else(PoisonError::into_inner);
-        let earlier = tables.get(table).map_or(&[][..], Vec::as_slice);
-        for (old, new) in earlier.iter().zip(names) {
-            let is_renamed = !names.contains(&old.as_str()) && earlier.iter().all(|name| name != new);
-            if is_renamed && self.hides_column(table, old) && self.shows_column(table, new) {
-                self.check_leak(
-                    format_args!("{table}.{old} is masked or excluded, but not under its new name {new}"),
-                    "add the new name to the setting",
-                )?;
+        let earlier = self.hiding().columns.get(&table.quoted()).cloned().unwrap_or_default();
+        let place = |old: &String| names.iter().position(|name| name == old);
+        for (index, old) in earlier.iter().enumerate().filter(|(_, old)| place(old).is_none()) {
+            // Columns that are dropped at the same time shift the others, so its remaining neighbours tell its place.
+            let start = earlier[..index].iter().rev().find_map(place).map_or(0, |left| left + 1);
+            let end = earlier[index..].iter().find_map(place).unwrap_or(names.len());
+            let mut successors = names.get(start..end).unwrap_or_default().to_vec();
+            successors.retain(|name| earlier.iter().all(|known| known != name));
+            if successors.iter().all(|name| self.shows_column(table, name))
+                && let Some(new) = successors.first()
+            {
+                self.check_renamed_column(table, old, new)?;
             }
         }
-        if names.iter().any(|name| self.hides_column(table, name)) {
-            tables.insert(table.clone(), names.iter().map(ToString::to_string).collect());
-        } else {
-            tables.remove(table);
-        }
+        self.note_columns(table, names);
         Ok(())
+    }
+
+    /// The table now has these columns, and none of them is a hidden one under a new name.
+    pub fn note_columns(&self, table: &TableId, names: &[&str]) {
+        let mut tables = self.hiding();
+        let hides = names.iter().any(|name| self.hides_column(table, name));
+        let columns: Option<Vec<String>> = hides.then(|| names.iter().map(ToString::to_string).collect());
+        let earlier = match columns.clone() {
+            Some(columns) => tables.columns.insert(table.quoted(), columns),
+            None => tables.columns.remove(&table.quoted()),
+        };
+        tables.has_changed |= earlier != columns;
+    }
+
+    /// The text for the offset, if it has changed since the last call.
+    pub(crate) fn changed_hiding_tables(&self) -> Option<String> {
+        let mut tables = self.hiding();
+        if !std::mem::take(&mut tables.has_changed) {
+            return None;
+        }
+        let mut bytes = 0;
+        let fits = |(name, columns): &(&String, &Vec<String>)| {
+            bytes += name.len() + columns.iter().map(|column| column.len() + 3).sum::<usize>();
+            bytes <= STORED_BYTES_MAX
+        };
+        let stored: BTreeMap<_, _> = tables.columns.iter().take_while(fits).collect();
+        Some(serde_json::json!(stored).to_string())
+    }
+
+    pub(crate) fn restore_hiding_tables(&self, text: &str) {
+        self.hiding().columns = serde_json::from_str(text).unwrap_or_default();
+    }
+
+    fn hiding(&self) -> MutexGuard<'_, HidingTables> {
+        self.hiding_tables.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn shows_column(&self, table: &TableId, column: &str) -> bool {

@@ -11,6 +11,7 @@ mod envelope;
 mod filter;
 mod heartbeat;
 mod incremental;
+mod key_sizes;
 mod keys;
 mod leaks;
 pub mod logical;

@@ -1,6 +1,5 @@
 //! The shared keys of one connector, parsed.
 
-use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
@@ -9,6 +8,7 @@ use connect_api::{AcceptedLosses, Config, Error, Health, Result, SchemaBuilder, 
 
 use crate::columns::ColumnRules;
 use crate::filter::{Filter, has_wildcard};
+use crate::leaks::HidingTables;
 use crate::names::{self, Adjustment};
 use crate::{Modes, Operation, SnapshotSettings, Stored, TableId, is_refusal, listing, logical};
 
@@ -58,8 +58,7 @@ pub struct Settings {
     pub(crate) skips_unchanged: bool,
     /// For the parts that read their keys once.
     pub(crate) config: Config,
-    /// The last seen columns of each table with a hidden one.
-    pub(crate) hiding_tables: Mutex<BTreeMap<TableId, Vec<String>>>,
+    pub(crate) hiding_tables: Mutex<HidingTables>,
     schema_names: Adjustment,
     namespaces: Filter,
     tables: Filter,
@@ -161,6 +160,27 @@ impl Settings {
             && list.entries().all(|(_, text)| !has_wildcard(text) && !text.contains('|'))
             && list.unmatched(&names).is_empty()
             && self.signal_table.as_ref().is_none_or(|table| tables.contains(table))
+    }
+
+    /// What the include lists spell out for a snapshot, and these tables lack. A whole namespace has an empty name.
+    pub fn named_beside(&self, tables: &[TableId]) -> Vec<TableId> {
+        let name =
+            |table: &TableId| if self.lists_tables() { table.to_string() } else { table.namespace.clone() };
+        let names: Vec<String> = tables.iter().map(name).collect();
+        let filter = if self.lists_tables() { &self.tables } else { &self.namespaces };
+        let mut named = Vec::new();
+        for text in filter.include.unmatched(&names) {
+            if !has_wildcard(text) && !text.contains(['|', '(']) {
+                let plain = text.replace(['\\', '^', '$'], "");
+                named.extend(if self.lists_tables() {
+                    TableId::parse(&plain)
+                } else {
+                    Some(TableId::new(plain, ""))
+                });
+            }
+        }
+        named.retain(|table| self.captures(table) && self.may_snapshot(table));
+        named
     }
 
     /// The entries of the namespaces' include list that match none of these names.

@@ -7,7 +7,7 @@ use connect_api::{
 };
 
 use crate::columns::Edit;
-use crate::{Modes, Settings, TableId, logical};
+use crate::{Modes, Settings, TableId, key_sizes, logical};
 
 /// One value for each column of a [`TableDefinition`].
 pub type Row = Vec<Value>;
@@ -46,6 +46,9 @@ pub struct TableDefinition {
     pub columns: Vec<Column>,
     /// The names of the primary key's columns, in its order.
     pub primary_key: Vec<String>,
+    /// A number that the table keeps when it is renamed, and that no later table of its name has. It is 0 for a source
+    /// that has none, and follows the DDL instead.
+    pub origin: u32,
 }
 
 impl TableDefinition {
@@ -91,6 +94,8 @@ pub struct Table {
     nullable_key: Vec<usize>,
     /// It depends on the source's layout, so the emitter makes it for the first record.
     pub(crate) envelope: OnceLock<Schema>,
+    /// The earlier schemas of the key, the oldest first. They are set before the first record.
+    pub(crate) earlier_keys: OnceLock<Vec<Schema>>,
 }
 
 impl Table {
@@ -130,6 +135,7 @@ impl Table {
             topic,
             definition,
             envelope: OnceLock::new(),
+            earlier_keys: OnceLock::new(),
         })
     }
 
@@ -159,6 +165,10 @@ impl Table {
         Some(&self.definition.columns[*index].name)
     }
 
+    pub(crate) fn key_schema(&self) -> Option<&Schema> {
+        self.key.as_ref().map(|key| &key.schema)
+    }
+
     pub(crate) fn value_schema(&self) -> &Schema {
         &self.value.schema
     }
@@ -173,7 +183,10 @@ impl Table {
         let Some(key) = &self.key else { return Data::NULL };
         let fields = key.origins.iter().zip(key.schema.fields());
         let values = fields.map(|(origin, field)| origin.fit(row.get(origin.column).cloned(), &field.schema));
-        Struct::from_values(key.schema.clone(), values.collect()).into()
+        let values: Vec<Value> = values.collect();
+        let earlier =
+            self.earlier_keys.get().into_iter().flatten().find_map(|schema| key_sizes::fit(&values, schema));
+        earlier.unwrap_or_else(|| Struct::from_values(key.schema.clone(), values)).into()
     }
 
     pub(crate) fn value(&self, mut row: Row, modes: &Modes) -> Value {

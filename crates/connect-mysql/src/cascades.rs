@@ -1,7 +1,7 @@
 //! Stops the task at a delete or a change of a key that a foreign key passes on to a captured table.
 //!
-//! The binlog has no events for the child rows, and they are gone when the task could look. So it cannot tell whether
-//! the parent had any. The parent need not be captured, and neither need the tables in between.
+//! The binlog has no events for the child rows, and they are gone when the task could look. So it knows that a parent
+//! had none only while the child table has no rows. The parent need not be captured, and neither need the tables in between.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -14,19 +14,28 @@ use crate::ddl::{self, Action, ForeignKey, Session};
 use crate::server::{Facts, Server};
 use crate::values::Cell;
 
-/// The changes of one table that reach a captured one. Each text names a foreign key and that table.
+/// A captured table, and a text that names its foreign key.
+type Reached = (TableId, String);
+
+/// The changes of one table that reach captured ones.
 #[derive(Default)]
 pub struct Parent {
-    on_delete: Option<String>,
+    on_delete: Vec<Reached>,
     /// With the place of a column that a foreign key refers to.
-    on_update: Vec<(usize, String)>,
+    on_update: Vec<(usize, Reached)>,
 }
 
 impl Parent {
-    pub fn check_delete(&self, settings: &Settings, id: &TableId) -> Result<()> {
-        self.on_delete
-            .as_ref()
-            .map_or(Ok(()), |path| refuse(settings, &format!("A row of {id} was deleted"), path))
+    pub fn check_delete(
+        &self,
+        settings: &Settings,
+        id: &TableId,
+        has_rows: impl Fn(&TableId) -> bool,
+    ) -> Result<()> {
+        match self.on_delete.iter().find(|(child, _)| has_rows(child)) {
+            Some((_, path)) => refuse(settings, &format!("A row of {id} was deleted"), path),
+            None => Ok(()),
+        }
     }
 
     pub fn watches_updates(&self) -> bool {
@@ -34,12 +43,18 @@ impl Parent {
     }
 
     /// `images` has each row before and after its update.
-    pub fn check_updates(&self, settings: &Settings, id: &TableId, images: &[Vec<Cell>]) -> Result<()> {
+    pub fn check_updates(
+        &self,
+        settings: &Settings,
+        id: &TableId,
+        images: &[Vec<Cell>],
+        has_rows: impl Fn(&TableId) -> bool,
+    ) -> Result<()> {
         for [before, after] in images.as_chunks().0 {
-            if let Some((_, path)) =
-                self.on_update.iter().find(|(index, _)| before.get(*index) != after.get(*index))
-            {
-                return refuse(settings, &format!("A key of {id} was changed"), path);
+            for (index, (child, path)) in &self.on_update {
+                if before.get(*index) != after.get(*index) && has_rows(child) {
+                    return refuse(settings, &format!("A key of {id} was changed"), path);
+                }
             }
         }
         Ok(())
@@ -106,10 +121,10 @@ impl Cascades {
         for (child, key) in self.keys() {
             let declared = catalog.table(&key.parent);
             let id = declared.map_or(&key.parent, |table| &table.id);
-            if let Some(path) = self.path(settings, child, key, true, &mut BTreeSet::new()) {
-                parents.entry(id.clone()).or_default().on_delete = Some(path);
+            for path in self.paths(settings, child, key, true, &mut BTreeSet::new()) {
+                parents.entry(id.clone()).or_default().on_delete.push(path);
             }
-            if let Some(path) = self.path(settings, child, key, false, &mut BTreeSet::new()) {
+            for path in self.paths(settings, child, key, false, &mut BTreeSet::new()) {
                 let columns = declared.iter().flat_map(|table| table.columns.iter().enumerate());
                 let referred =
                     columns.filter(|(_, column)| key.parent_columns.iter().any(|name| column.is_named(name)));
@@ -127,21 +142,21 @@ impl Cascades {
         self.children.iter().flat_map(|(child, (_, keys))| keys.iter().map(move |key| (child, key)))
     }
 
-    /// The foreign key through which a delete or an update of the parent of `key` reaches a captured table.
-    fn path(
+    /// The foreign keys through which a delete or an update of the parent of `key` first reaches captured tables.
+    fn paths(
         &self,
         settings: &Settings,
         child: &TableId,
         key: &ForeignKey,
         is_delete: bool,
         visited: &mut BTreeSet<(String, bool)>,
-    ) -> Option<String> {
-        let action = if is_delete { key.on_delete } else { key.on_update }?;
+    ) -> Vec<Reached> {
+        let Some(action) = (if is_delete { key.on_delete } else { key.on_update }) else { return Vec::new() };
         let deletes = is_delete && action == Action::Cascade;
         if settings.captures(child)
             && !settings.skips(if deletes { Operation::Delete } else { Operation::Update })
         {
-            return Some(describe(child, key));
+            return vec![(child.clone(), describe(child, key))];
         }
         let is_reached = |(_, next): &(&TableId, &ForeignKey)| {
             next.parent == *child
@@ -149,11 +164,12 @@ impl Cascades {
         };
         // Foreign keys can form circles.
         if !visited.insert((describe(child, key), is_delete)) {
-            return None;
+            return Vec::new();
         }
         self.keys()
             .filter(is_reached)
-            .find_map(|(child, key)| self.path(settings, child, key, deletes, visited))
+            .flat_map(|(child, key)| self.paths(settings, child, key, deletes, visited))
+            .collect()
     }
 }
 
@@ -218,7 +234,7 @@ mod tests {
     ];
 
     /// Whether a delete in `a`, a change of its key and a change of another column are refused.
-    fn refused(captured: &str) -> [bool; 3] {
+    fn refused(captured: &str, has_rows: bool) -> [bool; 3] {
         let given = properties(&[("topic.prefix", "p"), ("table.include.list", captured)]);
         let settings =
             Settings::new(&config_def(Family::MySql).parse(&given).unwrap(), Family::MySql).unwrap();
@@ -232,15 +248,22 @@ mod tests {
         let id = TableId::new("d", "a");
         let parent = cascades.parent(&id).cloned().unwrap_or_default();
         let update = |after: [i128; 2]| {
-            parent.check_updates(&settings, &id, &[[0, 0], after].map(|row| row.map(Cell::Integer).to_vec()))
+            parent.check_updates(
+                &settings,
+                &id,
+                &[[0, 0], after].map(|row| row.map(Cell::Integer).to_vec()),
+                |_| has_rows,
+            )
         };
-        [parent.check_delete(&settings, &id), update([0, 1]), update([1, 0])].map(|checked| checked.is_err())
+        [parent.check_delete(&settings, &id, |_| has_rows), update([0, 1]), update([1, 0])]
+            .map(|checked| checked.is_err())
     }
 
     #[test]
     fn only_changes_that_reach_a_captured_table_are_refused() {
-        assert_eq!(refused("d.a"), [false; 3]);
-        assert_eq!(refused("d.b"), [true, true, false]);
-        assert_eq!(refused("d.c"), [true, false, false]);
+        assert_eq!(refused("d.a", true), [false; 3]);
+        assert_eq!(refused("d.b", true), [true, true, false]);
+        assert_eq!(refused("d.c", true), [true, false, false]);
+        assert_eq!(refused("d.b", false), [false; 3]);
     }
 }

@@ -101,6 +101,7 @@ async fn warnings(config: &Config) -> Result<Vec<String>> {
 /// The warnings of the checks that may also refuse the config.
 async fn findings(server: &mut Server, settings: &SourceSettings, facts: &Facts) -> Result<Vec<String>> {
     let mut tables = server.tables().await?;
+    privileges::check_named(server, &settings.shared, &tables).await?;
     let findings = review::findings(server, settings, facts, &tables).await?;
     let mut warnings: Vec<String> = findings.into_iter().filter_map(|(_, message)| message).collect();
     if !settings.shared.names_columns() {

@@ -80,9 +80,9 @@ fn history(def: ConfigDef) -> ConfigDef {
         )
         .key(
             Key::string("schema.history.internal.kafka.bootstrap.servers")
-                .non_empty()
+                .optional()
                 .high()
-                .doc("That topic's brokers."),
+                .doc("That topic's brokers. By default they are the connector's. In its own cluster, it uses its own login."),
         )
         .pattern(
             "schema.history.internal.producer.*",

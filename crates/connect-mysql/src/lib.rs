@@ -17,6 +17,7 @@ mod gtids;
 mod history;
 mod keys;
 mod labels;
+mod online;
 mod position;
 mod privileges;
 mod review;

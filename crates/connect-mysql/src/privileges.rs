@@ -1,12 +1,35 @@
 //! Finds the databases in which a snapshot may miss tables. The server hides a table from a user who has no privilege
 //! on it, but the binlog has its changes.
 
-use connect_api::Result;
-use connect_cdc::{Settings, TableId, listing};
+use connect_api::{Loss, Result};
+use connect_cdc::{Consent, Settings, TableId, listing};
+use connect_db_connections::mysql::quote_name;
 
 use crate::server::{Server, quote_table};
 
 const UNUSED_NAME: &str = "barnabas_privilege_check";
+
+/// Refuses a snapshot that would leave out a table or a database that an include list names.
+pub async fn check_named(server: &mut Server, settings: &Settings, visible: &[TableId]) -> Result<()> {
+    for id in settings.named_beside(visible) {
+        // An empty database has no tables, but the user can see it.
+        let is_database = id.name.is_empty();
+        let sql = if is_database {
+            format!("SHOW CREATE DATABASE {}", quote_name(&id.namespace))
+        } else {
+            probe(&id)
+        };
+        if !is_allowed(server, &sql).await? {
+            let name = if is_database { id.namespace } else { id.to_string() };
+            settings.check(
+                Consent::Listed(Loss::MissingRows),
+                format_args!("The server hides {name} from the user, so a snapshot would leave it out"),
+                "grant SELECT on it, or remove it from the include list",
+            )?;
+        }
+    }
+    Ok(())
+}
 
 /// A warning if the filters may capture tables that the user cannot see.
 pub async fn hidden_tables(
@@ -35,11 +58,18 @@ pub async fn hidden_tables(
     )))
 }
 
+async fn may_read_all(server: &mut Server, database: &str) -> Result<bool> {
+    is_allowed(server, &probe(&TableId::new(database, UNUSED_NAME))).await
+}
+
+fn probe(table: &TableId) -> String {
+    format!("SELECT 1 FROM {} LIMIT 0", quote_table(table))
+}
+
 /// The server checks the privilege before it looks for the table. Unlike `information_schema`, that covers roles and
 /// grants with wildcards.
-async fn may_read_all(server: &mut Server, database: &str) -> Result<bool> {
-    let sql = format!("SELECT 1 FROM {} LIMIT 0", quote_table(&TableId::new(database, UNUSED_NAME)));
-    match server.run(&sql).await {
+async fn is_allowed(server: &mut Server, sql: &str) -> Result<bool> {
+    match server.run(sql).await {
         Ok(()) => Ok(true),
         Err(error) if error.is_retriable() => Err(error),
         Err(error) => {

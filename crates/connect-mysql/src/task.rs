@@ -18,6 +18,7 @@ use tokio::time::sleep;
 
 use crate::capture::Capture;
 use crate::position::Position;
+use crate::privileges;
 use crate::server::Facts;
 use crate::settings::{Locking, SourceSettings};
 use crate::snapshot::{Definitions, RowReader, View, read_definitions, record_definitions};
@@ -188,6 +189,7 @@ impl Task {
             "The task takes a new snapshot, and deleted rows get no delete record. The cause: {reason}"
         );
         settings.shared.health().report_gap("gap", message);
+        self.capture.emitter.coverage().on_lost_log();
         let facts = self.capture.server.facts(&settings).await?;
         self.snapshot(&facts, plan).await
     }
@@ -263,6 +265,10 @@ impl Task {
     }
 
     async fn read_rows(&mut self, Attempt { view, definitions, facts, plan }: Attempt) -> Result<Phase> {
+        if plan.read_rows {
+            let Capture { server, settings, .. } = &mut self.capture;
+            privileges::check_named(server, &settings.shared, &definitions.tables).await?;
+        }
         record_definitions(&mut self.capture, &facts, &definitions, &view.position, self.has_offset).await?;
         self.lost = None;
         self.stored = Some(view.position.clone());

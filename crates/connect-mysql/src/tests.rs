@@ -13,7 +13,7 @@ use crate::values::{Cell, default_cell};
 
 /// The shortest config.
 pub fn required_keys() -> connect_api::Properties {
-    let history = ["schema.history.internal.kafka.topic", "schema.history.internal.kafka.bootstrap.servers"];
+    let history = ["schema.history.internal.kafka.topic"];
     let keys = ["topic.prefix", "database.hostname", "database.user", "database.server.id"];
     keys.into_iter().chain(history).map(|key| (key.to_owned(), "1".to_owned())).collect()
 }

@@ -71,8 +71,17 @@ async fn blocked_writes(
     let setup = database.setup.clone();
     if moment == Moment::BeforeStart {
         let mode = publication::mode(database, publication).await?;
-        let tables = identities::check(database, publication, &mode).await?;
-        return Ok(vec![(identities::BLOCKED_WRITES, identities::warning(&setup, &tables))]);
+        let (blocked, insert_only) = identities::check(database, publication, &mode).await?;
+        let insert_only = listing(insert_only.iter().map(|table| &table.id)).map(|names| {
+            format!(
+                "Only the inserts of {names} can be captured, because they lack a usable replica identity. An update or \
+                 a delete stops the task. If the application makes any, give each a primary key or REPLICA IDENTITY FULL."
+            )
+        });
+        return Ok(vec![
+            (identities::BLOCKED_WRITES, identities::warning(&setup, &blocked)),
+            ("insert_only", insert_only),
+        ]);
     }
     let mut tables = setup.blocked_tables.borrow().clone();
     if !tables.is_empty() {
@@ -116,8 +125,9 @@ async fn hidden_rows(database: &mut Database, tables: &[Listed]) -> Result<Optio
 /// The tables under whose names the publication sends changes.
 pub async fn published(database: &mut Database) -> Result<BTreeSet<TableId>> {
     let sql = format!(
-        "SELECT schemaname, tablename FROM pg_catalog.pg_publication_tables WHERE pubname = {}",
-        quote_literal(&database.setup.publication)
+        "SELECT schemaname, tablename FROM pg_catalog.pg_publication_tables WHERE pubname IN ({}, {})",
+        quote_literal(&database.setup.publication),
+        quote_literal(&database.setup.insert_publication)
     );
     Ok(query(database, &sql).await?.iter().map(publication::table_id).collect())
 }
@@ -262,14 +272,14 @@ async fn columns(database: &mut Database, tables: &[Listed], moment: Moment) -> 
     let unpublished = listing(unpublished).map(|names| {
         format!(
             "Changes lack the columns {names}, so a sink keeps their values from the snapshot. They are outside the \
-             publication's column list, or generated, which fails the task at a change. Leave them out with column.exclude.list, or publish them. Stored \
-             generated columns need PostgreSQL 18 and a publication with publish_generated_columns = stored."
+             publication's column list, or generated in a table without a key in the log, which fails the task at a \
+             change. Leave them out with column.exclude.list, or publish them. Stored generated columns need PostgreSQL 18 and a publication with publish_generated_columns = stored."
         )
     });
     let weak_keys = listing(weak_keys).map(|names| {
         format!(
-            "The replica identity lacks the key columns {names}. A delete fails the task, and an update of such a \
-             column leaves the old key in the topic. Give the tables REPLICA IDENTITY FULL."
+            "The replica identity lacks the key columns {names}. A delete fails the task, and so does an update, \
+             unless message.key.columns names them. Give the tables REPLICA IDENTITY FULL."
         )
     });
     Ok(vec![("unpublished_columns", unpublished), ("replica_identity", weak_keys)])
@@ -283,9 +293,17 @@ fn columns_query(setup: &Setup, version: u32, tables: &[Listed]) -> String {
         150_000..180_000 => "a.attgenerated = '' AND coalesce(a.attname = ANY (p.attnames), true)",
         _ => "a.attgenerated <> 'v' AND coalesce(a.attname = ANY (p.attnames), true)",
     };
+    // The task reads a generated column from the table, if the log has the key.
+    let is_read_back = match version {
+        ..120_000 => "false".to_owned(),
+        _ => format!(
+            "a.attgenerated <> '' AND EXISTS (SELECT FROM ({}) i WHERE a.attnum <> ALL (i.indkey))",
+            catalog::key_index(version, "c.oid")
+        ),
+    };
     format!(
         "WITH p AS (SELECT * FROM pg_catalog.pg_publication_tables WHERE pubname = {}) \
-         SELECT * FROM (SELECT c.oid, a.attname, {is_published} AS is_published, {} AS is_primary, \
+         SELECT * FROM (SELECT c.oid, a.attname, {is_published} OR {is_read_back} AS is_published, {} AS is_primary, \
              {} AS identifies \
            FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace \
            JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \

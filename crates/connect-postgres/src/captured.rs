@@ -14,7 +14,7 @@ const UNKNOWN_TYPE: Caveat = Caveat {
     consent: Consent::Setting("include.unknown.datatypes=false"),
 };
 const GENERATED: Caveat = Caveat {
-    effect: "is a generated column, which the log lacks, so the record would leave it out",
+    effect: "is a generated column, which the log lacks, and without a key in the log it cannot be read from the table",
     remedy: "leave it out of all records with column.exclude.list and compute it in the target. From PostgreSQL 18, a \
              publication with publish_generated_columns = stored sends it in later changes",
     consent: Consent::Listed(Loss::OmittedField),
@@ -49,7 +49,8 @@ impl Captured {
     pub fn new(setup: &Setup, description: Description) -> Result<Captured> {
         let (mut fields, mut columns) = (Vec::new(), Vec::new());
         let mut unknown = Vec::new();
-        for (index, attribute) in description.attributes.iter().enumerate() {
+        for index in description.order() {
+            let attribute = &description.attributes[index];
             let own_kind = description.types.kind(attribute.type_oid, attribute.modifier);
             // Without a part of their key, different rows would replace each other in a compacted topic.
             let has_field = own_kind.is_known()
@@ -72,8 +73,12 @@ impl Captured {
                 unknown.push(index);
             }
         }
-        let definition =
-            TableDefinition { id: description.id.clone(), columns, primary_key: description.key.clone() };
+        let definition = TableDefinition {
+            id: description.id.clone(),
+            columns,
+            primary_key: description.key.clone(),
+            origin: description.oid,
+        };
         let table = Table::new(&setup.shared, definition)?;
         for (place, (field, column)) in fields.iter_mut().zip(&table.definition().columns).enumerate() {
             field.is_needed = table.needs(place) || description.key.contains(&column.name);
@@ -195,6 +200,31 @@ impl Captured {
             attribute.name
         ))
         .permanent())
+    }
+
+    /// Refuses an update that may have changed the table's key without a trace. The log has the old row only if the
+    /// replica identity changes, and then only the columns of that index.
+    pub fn check_old_key(&self, setup: &Setup, old: Option<&[Cell]>) -> Result<()> {
+        let Description { id, attributes, identity, .. } = &self.description;
+        let Some(identity) = identity.as_ref().filter(|names| !names.is_empty()) else { return Ok(()) };
+        for index in &self.record_key {
+            let name = &attributes[*index].name;
+            if !identity.contains(name)
+                && self.lacks(old.unwrap_or_default(), *index)
+                && !setup.shared.is_custom_key(id, name)
+            {
+                return setup.shared.check(
+                    Consent::Listed(Loss::SkippedChanges),
+                    format_args!(
+                        "An update of {id} lacks the old value of the key column {name}, which is not in the table's \
+                         replica identity. If it has changed, copies would keep the row under both keys"
+                    ),
+                    "give the table REPLICA IDENTITY DEFAULT or FULL and take a new snapshot, or name the key's columns \
+                     in message.key.columns if the application never updates them",
+                );
+            }
+        }
+        Ok(())
     }
 
     /// The table in a form that keeps the row's nulls, if this one does not. A required field would give a zero, as

@@ -1,6 +1,7 @@
 //! Reads tables, columns and types from PostgreSQL's catalog. A connection for replication accepts these queries too.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use connect_api::Result;
 use connect_cdc::TableId;
@@ -55,6 +56,8 @@ pub struct Description {
     pub unlogged: Vec<(String, bool)>,
     /// Those of them that the filters include, and that no later change will have either.
     pub omitted: Vec<String>,
+    /// The last attributes are generated columns that are read from the table. This has the places of their fields.
+    pub read_back: Vec<usize>,
     pub types: Types,
 }
 
@@ -70,8 +73,32 @@ impl Description {
             identity: None,
             unlogged: Vec::new(),
             omitted: Vec::new(),
+            read_back: Vec::new(),
             types,
         }
+    }
+
+    /// The indexes of the attributes, in the order of their fields.
+    pub fn order(&self) -> Vec<usize> {
+        let generated = self.read_back_indexes();
+        let mut order: Vec<usize> = (0..generated.start).collect();
+        for (index, place) in generated.zip(&self.read_back) {
+            order.insert(order.len().min(*place), index);
+        }
+        order
+    }
+
+    pub fn read_back_indexes(&self) -> Range<usize> {
+        self.attributes.len() - self.read_back.len()..self.attributes.len()
+    }
+
+    /// Whether the log has a key by which a query finds the row.
+    pub fn has_logged_key(&self) -> bool {
+        let is_required =
+            |name: &String| self.attributes.iter().any(|own| own.name == *name && own.is_required);
+        !self.key.is_empty()
+            && self.key.iter().all(is_required)
+            && self.unlogged.iter().all(|(_, is_in_key)| !is_in_key)
     }
 }
 
@@ -133,9 +160,19 @@ pub async fn describe(connection: &mut Connection, table: &Listed) -> Result<Des
 }
 
 /// The table as the log describes it. The catalog adds what the log lacks, for the columns that are still the same.
-pub async fn describe_logged(connection: &mut Connection, relation: &Relation) -> Result<Description> {
+/// `written_key` stands in for the key of a table that is dropped by now.
+pub async fn describe_logged(
+    connection: &mut Connection,
+    relation: &Relation,
+    written_key: &[String],
+) -> Result<Description> {
     let current = attributes(connection, relation.oid).await?;
     let (mut key, is_key_deferrable) = key(connection, relation.oid).await?;
+    let is_dropped = current.is_empty();
+    if is_dropped {
+        key = relation.columns.iter().map(|column| column.name.clone()).collect();
+        key.retain(|name| written_key.contains(name));
+    }
     let is_unlogged =
         |now: &&Attribute| now.is_generated && relation.columns.iter().all(|column| column.name != now.name);
     let unlogged =
@@ -144,6 +181,7 @@ pub async fn describe_logged(connection: &mut Connection, relation: &Relation) -
         let same = current.iter().find(|now| now.name == column.name && now.type_oid == column.type_oid);
         let mut attribute = same.cloned().unwrap_or_default();
         attribute.is_required |= column.identifies && relation.identity != b'f';
+        attribute.is_required |= is_dropped && key.contains(&column.name);
         Attribute {
             name: column.name.clone(),
             type_oid: column.type_oid,
@@ -173,8 +211,25 @@ pub async fn describe_logged(connection: &mut Connection, relation: &Relation) -
         identity,
         unlogged,
         omitted: Vec::new(),
+        read_back: Vec::new(),
         types,
     })
+}
+
+/// Gives the omitted columns attributes, whose values are then read from the table.
+pub async fn read_back_omitted(connection: &mut Connection, description: &mut Description) -> Result<()> {
+    let omitted = std::mem::take(&mut description.omitted);
+    let mut current = attributes(connection, description.oid).await?;
+    current.retain(|now| {
+        omitted.contains(&now.name) || description.attributes.iter().any(|own| own.name == now.name)
+    });
+    for (place, attribute) in current.into_iter().enumerate().filter(|(_, now)| omitted.contains(&now.name)) {
+        description.attributes.push(attribute);
+        description.read_back.push(place);
+    }
+    let oids = description.attributes.iter().map(|attribute| attribute.type_oid).collect();
+    description.types = types(connection, oids).await?;
+    Ok(())
 }
 
 async fn attributes(connection: &mut Connection, table: u32) -> Result<Vec<Attribute>> {

@@ -3,11 +3,12 @@
 use std::collections::HashMap;
 use std::rc::Rc;
 
-use connect_api::{Error, ErrorKind, Result};
+use connect_api::{Error, ErrorKind, Loss, Result};
 use connect_cdc::{Change, Operation, Place};
 use connect_db_connections::postgres::Lsn;
 
 use crate::captured::Captured;
+use crate::catalog::Description;
 use crate::database::Database;
 use crate::deferred::{self, TakenKeys};
 use crate::feed::{Feed, Source, now_us};
@@ -16,6 +17,7 @@ use crate::messages::Messages;
 use crate::pgoutput::{LogicalMessage, Message, Relation, RowChange, Tuple};
 use crate::position::Event;
 use crate::setup::Setup;
+use crate::toast::Prefetched;
 use crate::{catalog, publication, toast};
 
 #[derive(Default)]
@@ -49,6 +51,7 @@ pub struct Decoder {
     /// The last transaction that has changed a captured table.
     pub last_xid: Option<u32>,
     pub inserted: Inserted,
+    pub prefetched: Prefetched,
 }
 
 fn out_of_order() -> Error {
@@ -57,12 +60,32 @@ fn out_of_order() -> Error {
 
 impl Decoder {
     pub fn new(setup: Rc<Setup>) -> Decoder {
-        let (relations, inserted) = (HashMap::new(), Inserted::default());
-        Decoder { setup, relations, transaction: None, messages: None, last_xid: None, inserted }
+        Decoder {
+            setup,
+            relations: HashMap::new(),
+            transaction: None,
+            messages: None,
+            last_xid: None,
+            inserted: Inserted::default(),
+            prefetched: Prefetched::default(),
+        }
     }
 
     pub fn in_transaction(&self) -> bool {
         self.transaction.is_some()
+    }
+
+    /// The id of the open transaction.
+    pub fn xid(&self) -> Option<u32> {
+        self.transaction.as_ref().map(|transaction| transaction.event.xid)
+    }
+
+    /// The query that the message will need, if its table stays as it is.
+    pub fn query_for(&self, message: &mut Message) -> Option<String> {
+        let Message::Row(change) = message else { return None };
+        let (table, _) = self.relations.get(&change.relation)?.as_ref()?.described.as_ref()?;
+        change.fill_unchanged();
+        toast::Lookup::of(&self.setup, table, change).map(|lookup| lookup.sql)
     }
 
     pub async fn on_message(
@@ -92,7 +115,7 @@ impl Decoder {
             Message::Truncate(tables) => {
                 for oid in tables {
                     self.transaction()?.count(lsn);
-                    let Some(table) = self.table(oid, None, database).await? else { continue };
+                    let Some(table) = self.table(oid, None, feed, database).await? else { continue };
                     if let Some(place) = self.transaction()?.place(feed) {
                         feed.emitter.change(&table.table, Change::Truncate, place)?;
                     }
@@ -129,7 +152,7 @@ impl Decoder {
         database: &mut Database,
     ) -> Result<()> {
         self.transaction()?.count(lsn);
-        let Some(table) = self.table(change.relation, Some(&change), database).await? else {
+        let Some(table) = self.table(change.relation, Some(&change), feed, database).await? else {
             return Ok(());
         };
         change.fill_unchanged();
@@ -139,7 +162,7 @@ impl Decoder {
         let mut survivor = None;
         // The queries may fail, so they come before the position moves.
         if !transaction.is_repeated && !feed.position.has_passed(transaction.event) {
-            feed.bytes += toast::fetch(database, &table, &mut change, xid).await?;
+            feed.bytes += toast::fetch(database, &table, &mut change, xid, &self.prefetched).await?;
             if may_displace && let Some(old) = &change.old {
                 match deferred::survivor(database, &table, old, xid).await {
                     Err(error) if error.kind() == ErrorKind::Data => self.setup.shared.on_bad_event(error)?,
@@ -191,6 +214,7 @@ impl Decoder {
         &mut self,
         oid: u32,
         change: Option<&RowChange>,
+        feed: &mut Feed,
         database: &mut Database,
     ) -> Result<Option<Rc<Captured>>> {
         let xid = self.transaction()?.event.xid;
@@ -200,9 +224,8 @@ impl Decoder {
             Some((table, asked)) if asked == xid || !table.lacks_label(new) => (table, asked),
             _ => {
                 database.wait_for(xid).await?;
-                let mut description =
-                    catalog::describe_logged(database.connection().await?, &known.relation).await?;
-                description.omitted = publication::omitted_columns(database, &description).await?;
+                let key = feed.emitter.coverage().written_key(&known.relation.id).unwrap_or_default();
+                let description = describe(database, &known.relation, key).await?;
                 (Rc::new(Captured::new(&self.setup, description)?), xid)
             }
         };
@@ -243,6 +266,25 @@ impl Transaction {
     }
 }
 
+async fn describe(
+    database: &mut Database,
+    relation: &Relation,
+    written_key: &[String],
+) -> Result<Description> {
+    let shared = database.setup.shared.clone();
+    let mut description =
+        catalog::describe_logged(database.connection().await?, relation, written_key).await?;
+    description.omitted = publication::omitted_columns(database, &description).await?;
+    if !description.omitted.is_empty()
+        && !shared.accepts(Loss::OmittedField)
+        && description.has_logged_key()
+        && !description.omitted.iter().any(|name| shared.is_custom_key(&relation.id, name))
+    {
+        catalog::read_back_omitted(database.connection().await?, &mut description).await?;
+    }
+    Ok(description)
+}
+
 fn emit(setup: &Setup, table: &Captured, change: RowChange, place: Place, feed: &mut Feed) -> Result<()> {
     match convert(setup, table, change) {
         Ok(change) => feed.emitter.change(&table.table, change, place),
@@ -260,6 +302,9 @@ fn convert(setup: &Setup, table: &Captured, change: RowChange) -> Result<Change>
     let is_signal = setup.shared.signal_table.as_ref() == Some(&table.description.id);
     if !change.is_insert && !is_signal && !setup.shared.skips(operation) {
         table.check_key(setup, is_delete.then(|| change.old.as_deref().unwrap_or_default()))?;
+        if !is_delete {
+            table.check_old_key(setup, change.old.as_deref())?;
+        }
     }
     if let Some(new) = &change.new
         && !setup.shared.skips(if change.is_insert { Operation::Create } else { operation })

@@ -39,7 +39,7 @@ impl Facts {
 }
 
 /// A table that takes no updates and deletes once the task has started.
-pub struct Blocked {
+struct Blocked {
     table: Listed,
     cause: Cause,
 }
@@ -52,29 +52,31 @@ enum Cause {
     Known,
 }
 
-/// Refuses to block a table, unless the user has chosen that. Returns the tables that will be blocked.
+/// Refuses to block a table, unless the user has chosen that. Returns the tables that will be blocked, and those of
+/// which only the inserts will be published instead.
 pub async fn check(
     database: &mut Database,
     existing: Option<&Publication>,
     mode: &str,
-) -> Result<Vec<Listed>> {
-    let blocked = about_to_block(database, existing, mode).await?;
-    let names =
-        |cause| listing(blocked.iter().filter(|found| found.cause == cause).map(|found| &found.table.id));
-    if let Some(names) = names(Cause::Autoset) {
+) -> Result<(Vec<Listed>, Vec<Listed>)> {
+    let found = about_to_block(database, existing, mode).await?;
+    let by_autoset = found.iter().filter(|found| found.cause == Cause::Autoset);
+    if let Some(names) = listing(by_autoset.map(|found| &found.table.id)) {
         return Err(harmful_identity(&names));
     }
-    if let Some(names) = names(Cause::Publication)
-        && !database.setup.config.is_set("publication.autocreate.mode")
-    {
-        return Err(Error::config(format_args!(
-            "With a new publication, PostgreSQL would refuse the application's updates and deletes on {names}, which \
-             lack a usable replica identity. Give each a primary key or REPLICA IDENTITY FULL, or leave it out with \
-             table.include.list. If the application only inserts, set publication.autocreate.mode={mode}."
-        ))
-        .permanent());
+    let is_chosen = existing.is_some() || database.setup.config.is_set("publication.autocreate.mode");
+    let mut blocked = Vec::new();
+    let mut insert_only = Vec::new();
+    for Blocked { table, cause } in found {
+        if cause == Cause::Publication && !is_chosen { insert_only.push(table) } else { blocked.push(table) }
     }
-    Ok(blocked.into_iter().map(|found| found.table).collect())
+    Ok((blocked, insert_only))
+}
+
+/// Whether a new publication of all tables would block one.
+pub async fn would_block_any(database: &mut Database) -> Result<bool> {
+    let blocked = about_to_block(database, None, "all_tables").await?;
+    Ok(blocked.iter().any(|found| found.cause == Cause::Publication))
 }
 
 pub fn harmful_identity(names: &str) -> Error {
@@ -88,7 +90,7 @@ pub fn harmful_identity(names: &str) -> Error {
 
 /// The tables that take updates and deletes now, but not once the task has set up the publication and the identities.
 /// If an earlier run has warned, the connector's statements are the cause, so the publication's blocked tables count too.
-pub async fn about_to_block(
+async fn about_to_block(
     database: &mut Database,
     existing: Option<&Publication>,
     mode: &str,

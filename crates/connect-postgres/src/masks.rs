@@ -22,7 +22,7 @@ pub async fn check(
     }
     let sql = format!(
         "SELECT attrelid, attname FROM pg_catalog.pg_attribute WHERE attrelid = ANY ({}) AND attnum > 0 \
-         AND NOT attisdropped",
+         AND NOT attisdropped ORDER BY attrelid, attnum",
         oids(tables.iter())
     );
     let rows = query(database, &sql).await?;

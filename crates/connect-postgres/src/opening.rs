@@ -68,13 +68,13 @@ impl Opener {
         };
         let plan = plan(&setup, &mut position, server.as_ref(), slot.as_ref())?;
         let stored = position.as_ref().map_or(Lsn(0), Position::needed);
+        let has_gap = offset.is_some() && position.is_none();
         let (position, view) = first_position(database, server.as_ref(), slot, position, plan).await?;
-        Ok(Start {
-            feed: Feed::new(&setup, position, offset.as_ref(), &context.metrics),
-            streams,
-            stored,
-            view,
-        })
+        let mut feed = Feed::new(&setup, position, offset.as_ref(), &context.metrics);
+        if has_gap {
+            feed.emitter.coverage().on_lost_log();
+        }
+        Ok(Start { feed, streams, stored, view })
     }
 
     /// Opens the connections from which the position goes on.
@@ -117,6 +117,7 @@ impl Opener {
             let confirmed = position.commit;
             start.view = view;
             start.stored = Lsn(0);
+            start.feed.emitter.coverage().on_lost_log();
             start.feed.jump(position);
             return Ok(confirmed);
         }

@@ -22,7 +22,6 @@ const MANAGED: &str = "Barnabas Connect adds the tables that it captures.";
 pub const IS_EXCEPTION: &str = "coalesce(to_jsonb(r) ->> 'prexcept' = 'true', false)";
 
 pub struct Publication {
-    oid: String,
     pub has_all_tables: bool,
     /// The connector adds the tables that it captures, also while it runs.
     pub is_managed: bool,
@@ -46,14 +45,13 @@ impl Publication {
 pub async fn read(database: &mut Database) -> Result<Option<Publication>> {
     let name = quote_literal(&database.setup.publication);
     let sql = format!(
-        "SELECT oid, to_jsonb(p), obj_description(oid, 'pg_publication') FROM pg_catalog.pg_publication p WHERE pubname = {name}"
+        "SELECT to_jsonb(p), obj_description(oid, 'pg_publication') FROM pg_catalog.pg_publication p WHERE pubname = {name}"
     );
     let Some(row) = database.query(&sql).await?.pop() else { return Ok(None) };
-    let json: Json = row.parse(1)?;
+    let json: Json = row.parse(0)?;
     Ok(Some(Publication {
-        oid: text(&row, 0),
         has_all_tables: json["puballtables"] == true,
-        is_managed: row.text(2) == Some(MANAGED) && !database.setup.config.is_set(MODE),
+        is_managed: row.text(1) == Some(MANAGED) && !database.setup.config.is_set(MODE),
         via_root: json["pubviaroot"] == true,
         json,
     }))
@@ -66,7 +64,7 @@ pub async fn is_via_root(database: &mut Database) -> Result<bool> {
 }
 
 /// `publication.autocreate.mode`. If it is not set, a new publication gets all tables only if tables that do not exist
-/// yet may be captured, and if that blocks no table that the filters leave out.
+/// yet may be captured, and if that blocks no table.
 pub async fn mode(database: &mut Database, existing: Option<&Publication>) -> Result<String> {
     let setup = database.setup.clone();
     if setup.config.is_set(MODE) || existing.is_some() {
@@ -75,8 +73,7 @@ pub async fn mode(database: &mut Database, existing: Option<&Publication>) -> Re
     let tables = catalog::tables(database.connection().await?).await?;
     let ids: Vec<TableId> = tables.iter().map(|table| table.id.clone()).collect();
     let is_filtered = setup.shared.captures_only(&ids) && owns_captured(database, &tables).await?
-        || identities::about_to_block(database, None, "all_tables").await?.len()
-            > identities::about_to_block(database, None, "filtered").await?.len();
+        || identities::would_block_any(database).await?;
     Ok(if is_filtered { "filtered" } else { "all_tables" }.to_owned())
 }
 
@@ -93,7 +90,7 @@ async fn owns_captured(database: &mut Database, tables: &[Listed]) -> Result<boo
 pub async fn extend(database: &mut Database) -> Result<()> {
     let setup = database.setup.clone();
     let Some(publication) = read(database).await?.filter(|found| found.is_managed) else { return Ok(()) };
-    let present = members(database, &publication).await?;
+    let present = members(database, &setup.publication).await?;
     let all = catalog::tables(database.connection().await?).await?;
     let by_oid = catalog::by_oid(&all);
     let is_lacking = |table: &&Listed| {
@@ -138,18 +135,30 @@ pub async fn omitted_columns(database: &mut Database, table: &Description) -> Re
 /// Creates or updates the publication. Returns whether it is new. `resumes`: the task goes on without a snapshot.
 pub async fn prepare(database: &mut Database, has_slot: bool, resumes: bool) -> Result<bool> {
     let setup = database.setup.clone();
-    let mut tables = catalog::tables(database.connection().await?).await?;
-    tables.retain(|table| setup.shared.captures(&table.id));
+    let all = catalog::tables(database.connection().await?).await?;
+    let tables: Vec<Listed> = all.iter().filter(|table| setup.shared.captures(&table.id)).cloned().collect();
     let existing = read(database).await?;
     let mode = mode(database, existing.as_ref()).await?;
-    let blocked = identities::check(database, existing.as_ref(), &mode).await?;
+    let (blocked, insert_only) = identities::check(database, existing.as_ref(), &mode).await?;
     identities::report(&setup, &blocked);
     setup.blocked_tables.replace(blocked);
     set_identities(database, &tables).await?;
     let statements = match &existing {
-        None => vec![creation(&setup, &mode, &tables, database.connection().await?.server_version())?],
+        None => {
+            // A publication of a partitioned table includes its partitions.
+            let by_oid = catalog::by_oid(&all);
+            let lineages = insert_only.iter().flat_map(|table| catalog::lineage(table, &by_oid));
+            let insert_only: BTreeSet<u32> = lineages.map(|table| table.oid).collect();
+            vec![creation(
+                &setup,
+                &mode,
+                &tables,
+                &insert_only,
+                database.connection().await?.server_version(),
+            )?]
+        }
         Some(publication) if mode == "filtered" && !publication.has_all_tables => {
-            updates(database, publication, &tables, has_slot, resumes).await?
+            updates(database, &tables, has_slot, resumes).await?
         }
         Some(_) => Vec::new(),
     };
@@ -192,13 +201,22 @@ pub async fn prepare(database: &mut Database, has_slot: bool, resumes: bool) -> 
     Ok(existing.is_none())
 }
 
-fn creation(setup: &Setup, mode: &str, tables: &[Listed], version: u32) -> Result<String> {
+/// The tables with the oids `insert_only` get a publication of their own.
+fn creation(
+    setup: &Setup,
+    mode: &str,
+    tables: &[Listed],
+    insert_only: &BTreeSet<u32>,
+    version: u32,
+) -> Result<String> {
+    let (inserted, tables): (Vec<&Listed>, Vec<&Listed>) =
+        tables.iter().filter(|table| table.is_logged).partition(|table| insert_only.contains(&table.oid));
     let name = quote_name(&setup.publication);
     let is_managed = mode == "filtered" && !setup.config.is_set(MODE);
     let tables = match mode {
         "all_tables" => " FOR ALL TABLES".to_owned(),
         "no_tables" => String::new(),
-        "filtered" => match list(tables.iter().filter(|table| table.is_logged).map(|table| &table.id)) {
+        "filtered" => match list(tables.iter().map(|table| &table.id)) {
             Some(list) => format!(" FOR TABLE {list}"),
             None if is_managed => String::new(),
             None => {
@@ -219,7 +237,17 @@ fn creation(setup: &Setup, mode: &str, tables: &[Listed], version: u32) -> Resul
     let with = if options.is_empty() { String::new() } else { format!(" WITH ({})", options.join(", ")) };
     let comment =
         if is_managed { format!("; COMMENT ON PUBLICATION {name} IS '{MANAGED}'") } else { String::new() };
-    Ok(format!("CREATE PUBLICATION {name}{tables}{with}{comment}"))
+    let mut sql = format!("CREATE PUBLICATION {name}{tables}{with}{comment}");
+    if let Some(list) = list(inserted.iter().map(|table| &table.id)) {
+        let name = quote_name(&setup.insert_publication);
+        options.push(if version >= 110_000 { "publish = 'insert, truncate'" } else { "publish = 'insert'" });
+        let options = options.join(", ");
+        // A user who has dropped an earlier publication may have overlooked this one.
+        sql += &format!(
+            "; DROP PUBLICATION IF EXISTS {name}; CREATE PUBLICATION {name} FOR TABLE {list} WITH ({options})"
+        );
+    }
+    Ok(sql)
 }
 
 pub fn missing(setup: &Setup) -> String {
@@ -232,13 +260,12 @@ pub fn missing(setup: &Setup) -> String {
 /// Only the differences are changed, so the other tables keep their row filters and column lists.
 async fn updates(
     database: &mut Database,
-    publication: &Publication,
     tables: &[Listed],
     has_slot: bool,
     resumes: bool,
 ) -> Result<Vec<String>> {
     let setup = database.setup.clone();
-    let present = members(database, publication).await?;
+    let present = members(database, &setup.publication).await?;
     let wanted: BTreeSet<TableId> =
         tables.iter().filter(|table| table.is_logged).map(|table| table.id.clone()).collect();
     let alter = |verb: &str, list: String| {
@@ -267,11 +294,12 @@ async fn updates(
 }
 
 /// The tables that the publication names.
-async fn members(database: &mut Database, publication: &Publication) -> Result<BTreeSet<TableId>> {
+pub async fn members(database: &mut Database, publication: &str) -> Result<BTreeSet<TableId>> {
     let sql = format!(
         "SELECT n.nspname, c.relname FROM pg_catalog.pg_publication_rel r JOIN pg_catalog.pg_class c ON c.oid = prrelid \
-         JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace WHERE prpubid = {} AND NOT {IS_EXCEPTION}",
-        quote_literal(&publication.oid)
+         JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace JOIN pg_catalog.pg_publication p ON p.oid = prpubid \
+         WHERE pubname = {} AND NOT {IS_EXCEPTION}",
+        quote_literal(publication)
     );
     Ok(database.query(&sql).await?.iter().map(table_id).collect())
 }

@@ -35,6 +35,8 @@ pub struct Setup {
     pub mapping: Mapping,
     pub slot: String,
     pub publication: String,
+    /// The publication for tables without a replica identity, which sends no updates and deletes, and so blocks none.
+    pub insert_publication: String,
     pub initial_statements: Vec<String>,
     /// A pattern of tables, and the SQL after `REPLICA IDENTITY`.
     pub identities: Vec<(Regex, String)>,
@@ -60,6 +62,7 @@ impl Setup {
             },
             slot: config.string("slot.name").to_owned(),
             publication: config.string("publication.name").to_owned(),
+            insert_publication: insert_publication(config.string("publication.name")),
             initial_statements: statements(
                 config.optional_string("database.initial.statements").unwrap_or_default(),
             ),
@@ -117,6 +120,12 @@ impl Setup {
             strategy => strategy != "trust_offset",
         }
     }
+}
+
+fn insert_publication(publication: &str) -> String {
+    const SUFFIX: &str = "_barnabas_inserts";
+    const NAME_BYTES_MAX: usize = 63;
+    format!("{}{SUFFIX}", &publication[..publication.floor_char_boundary(NAME_BYTES_MAX - SUFFIX.len())])
 }
 
 fn options(config: &Config) -> Result<Options> {

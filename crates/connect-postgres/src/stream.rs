@@ -1,5 +1,6 @@
 //! The connection that follows the slot. It reports to the server, and hands the log's messages to the decoder.
 
+use std::collections::{BTreeSet, VecDeque};
 use std::future::poll_fn;
 use std::pin::pin;
 use std::rc::Rc;
@@ -16,11 +17,18 @@ use crate::pgoutput::Message;
 use crate::position::Position;
 use crate::setup::Setup;
 use crate::timeline::Server;
+use crate::toast::Prefetched;
+
+/// The limits of one batch of lookups. Each may bring a large value.
+const LOOKUPS_MAX: usize = 64;
+const AHEAD_BYTES_MAX: usize = 256 << 10;
 
 pub struct Stream {
     setup: Rc<Setup>,
     connection: Connection,
     pub decoder: Decoder,
+    /// The messages that were read ahead for a batch of lookups.
+    ahead: VecDeque<Replicated>,
     /// The place of the view that the stream catches up to.
     until: Option<Lsn>,
     /// The server has sent all transactions before this place.
@@ -49,8 +57,16 @@ impl Stream {
             false => None,
         };
         let from = position.needed();
+        let mut names = vec![quote_name(&setup.publication)];
+        let sql = format!(
+            "SELECT 1 FROM pg_catalog.pg_publication WHERE pubname = {}",
+            quote_literal(&setup.insert_publication)
+        );
+        if !connection.query(&sql).await?.is_empty() {
+            names.push(quote_name(&setup.insert_publication));
+        }
         // The commands of replication know no `E'...'`, and take a backslash as it is.
-        let publication = quote_name(&setup.publication).replace('\'', "''");
+        let publication = names.join(",").replace('\'', "''");
         let mut options = format!("proto_version '1', publication_names '{publication}'");
         if connection.server_version() >= 140_000 {
             options += ", messages 'true'";
@@ -65,6 +81,7 @@ impl Stream {
             setup,
             connection,
             decoder,
+            ahead: VecDeque::new(),
             until,
             received: Lsn(0),
             confirmed,
@@ -94,14 +111,26 @@ impl Stream {
         }
         while !feed.is_full() && Instant::now() < deadline {
             let has_work = !feed.emitter.is_empty() || self.until.is_none() && feed.emitter.wants_chunk();
-            let Some(next) = self.next((!has_work).then_some(deadline)).await? else { break };
+            let is_fresh = self.ahead.is_empty();
+            let next = match self.ahead.pop_front() {
+                None => self.next((!has_work).then_some(deadline)).await?,
+                waiting => waiting,
+            };
+            let Some(next) = next else { break };
             match next {
                 Replicated::Keepalive { lsn, wants_reply } => {
                     self.on_keepalive(lsn, wants_reply, feed).await?
                 }
                 Replicated::Data { lsn, data } => {
                     feed.bytes += data.len();
-                    self.on_message(lsn, Message::read(data)?, feed, database).await?;
+                    let mut message = Message::read(data)?;
+                    if is_fresh {
+                        self.decoder.prefetched = match self.decoder.query_for(&mut message) {
+                            Some(sql) => self.read_ahead(sql, database).await?,
+                            None => Prefetched::default(),
+                        };
+                    }
+                    self.on_message(lsn, message, feed, database).await?;
                 }
             }
             if !self.decoder.in_transaction() {
@@ -154,6 +183,31 @@ impl Stream {
             }
         }
         Ok(())
+    }
+
+    /// Queues the messages that have arrived, and runs their lookups together with the `first`.
+    async fn read_ahead(&mut self, first: String, database: &mut Database) -> Result<Prefetched> {
+        let mut queries = BTreeSet::from([first]);
+        let mut xids = Vec::from_iter(self.decoder.xid());
+        let mut bytes = 0;
+        while queries.len() < LOOKUPS_MAX
+            && bytes < AHEAD_BYTES_MAX
+            && let Some(next) = self.next(None).await?
+        {
+            if let Replicated::Data { data, .. } = &next {
+                bytes += data.len();
+                match Message::read(data.clone())? {
+                    Message::Begin { xid, .. } => xids.push(xid),
+                    mut message => queries.extend(self.decoder.query_for(&mut message)),
+                }
+            }
+            self.ahead.push_back(next);
+        }
+        // An answer must not be older than any change that uses it.
+        for xid in xids {
+            database.wait_for(xid).await?;
+        }
+        Prefetched::read(database, queries).await
     }
 
     /// Without a deadline, only a message that has already arrived.

@@ -1,12 +1,12 @@
-//! Stops the task when a table changes that `table.include.list` names and the publication lacks.
+//! Stops the task at a change that no publication sends: of a table that `table.include.list` names and the publication
+//! lacks, or an update or a delete in a table of which only the inserts are published.
 //!
-//! The slot sends nothing of such a table, so only the server's statistics tell of a change. A table that never changes
-//! has a right copy from its snapshot.
+//! Only the server's statistics tell of such a change. Until then, the table has a right copy.
 
 use std::collections::BTreeMap;
 
 use connect_api::{Loss, Result};
-use connect_cdc::{Consent, Coverage};
+use connect_cdc::{Consent, Coverage, Operation};
 
 use crate::audit::{self, oids};
 use crate::catalog::{self, Listed};
@@ -15,8 +15,61 @@ use crate::publication;
 
 /// The offset's member with the number of written rows of each such table.
 const WRITES: &str = "barnabas.unpublished";
+/// The same with the updates and deletes of each table of which only the inserts are published.
+const REWRITES: &str = "barnabas.inserts.only";
 
 pub async fn check(database: &mut Database, coverage: &mut Coverage) -> Result<()> {
+    check_listed(database, coverage).await?;
+    check_insert_only(database, coverage).await
+}
+
+async fn check_insert_only(database: &mut Database, coverage: &mut Coverage) -> Result<()> {
+    let setup = database.setup.clone();
+    let inserted = publication::members(database, &setup.insert_publication).await?;
+    if inserted.is_empty() {
+        return Ok(());
+    }
+    let whole = publication::members(database, &setup.publication).await?;
+    let all = catalog::tables(database.connection().await?).await?;
+    let by_oid = catalog::by_oid(&all);
+    let earlier: BTreeMap<u32, u64> =
+        serde_json::from_str(coverage.member(REWRITES).unwrap_or_default()).unwrap_or_default();
+    let counts_if = |operation, column| if setup.shared.skips(operation) { "0" } else { column };
+    let sql = format!(
+        "SELECT relid, {} + {} FROM pg_catalog.pg_stat_all_tables WHERE relid = ANY ({})",
+        counts_if(Operation::Update, "n_tup_upd"),
+        counts_if(Operation::Delete, "n_tup_del"),
+        oids(all.iter().filter(|table| {
+            let lineage = catalog::lineage(table, &by_oid);
+            lineage.iter().any(|member| inserted.contains(&member.id) && setup.shared.captures(&member.id))
+        }))
+    );
+    let mut counts = BTreeMap::new();
+    for row in database.query(&sql).await? {
+        let Some(table) = by_oid.get(&row.parse::<u32>(0)?) else { continue };
+        let count: u64 = row.parse(1)?;
+        if earlier.get(&table.oid).is_some_and(|earlier| count > *earlier) {
+            setup.shared.check(
+                Consent::Listed(Loss::SkippedChanges),
+                format_args!(
+                    "Rows of {} were updated or deleted, but only its inserts were published, because it lacked a \
+                     replica identity",
+                    table.id
+                ),
+                "give it a primary key or REPLICA IDENTITY FULL, and delete the offsets to take a new snapshot into an \
+                 empty topic and empty targets",
+            )?;
+        }
+        // A table that has got an identity joins the other publication, and this was its last check.
+        if !catalog::lineage(table, &by_oid).iter().any(|member| whole.contains(&member.id)) {
+            counts.insert(table.oid, count);
+        }
+    }
+    coverage.set_member(REWRITES, Some(&serde_json::json!(counts).to_string()));
+    Ok(())
+}
+
+async fn check_listed(database: &mut Database, coverage: &mut Coverage) -> Result<()> {
     let setup = database.setup.clone();
     if !setup.shared.lists_tables() {
         return Ok(());

@@ -13,20 +13,20 @@ use std::time::{Duration, Instant};
 use connect_api::{JsonMap, Loss, Result};
 
 use super::filters;
-use super::shape::KEY_CHANGED;
+use super::written::Written;
 use crate::{ChunkQuery, Chunks, Row, Settings, TableDefinition, TableId};
 
 const FILTERS: &str = "barnabas.filters";
 const GAPS: &str = "barnabas.gaps";
-/// Further tables with removed rows share one warning, because a job may drop a partition every day.
-const REMOVED_WARNINGS_MAX: usize = 20;
+const HIDING: &str = "barnabas.hiding";
 const SAMPLE_ROWS: usize = 100;
 /// The time that the log has for the inserts before the rows count as missing.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// What one task knows about the rows that its topics lack.
 pub struct Coverage {
-    settings: Rc<Settings>,
+    pub(super) settings: Rc<Settings>,
+    pub(super) written: Written,
     members: Arc<JsonMap>,
     has_new_members: bool,
     filters: Option<String>,
@@ -54,6 +54,7 @@ impl Coverage {
             earlier_filters: earlier.filter(|text| Some(*text) != filters.as_deref()).map(str::to_owned),
             members: Arc::new(members),
             has_new_members: false,
+            written: Written::read(stored),
             unsampled: BTreeMap::new(),
             samples: BTreeMap::new(),
             unreported: BTreeMap::new(),
@@ -70,6 +71,8 @@ impl Coverage {
             coverage.outdated.extend(is_outdated.then_some(table));
         }
         coverage.store_gaps();
+        coverage.store_written();
+        coverage.settings.restore_hiding_tables(coverage.member(HIDING).unwrap_or_default());
         coverage.tick();
         coverage
     }
@@ -89,22 +92,6 @@ impl Coverage {
             self.outdated.insert(table.clone());
             self.confirm(table, cause);
             self.store_gaps();
-        }
-    }
-
-    /// Rows may have left the table without an event. No snapshot corrects that.
-    pub fn report_removed(&self, table: &TableId, cause: &str) {
-        if self.watches(table) && !self.settings.accepts(Loss::SkippedChanges) {
-            let message = format!(
-                "The topic of {table} may keep rows that the table no longer has: {cause}. The log has no deletes for \
-                 them, so remove them in the consumers."
-            );
-            let health = self.settings.health();
-            let (_, keys) = health.warnings_with_gap_keys();
-            let has_space =
-                keys.iter().filter(|key| key.starts_with("removed rows")).count() < REMOVED_WARNINGS_MAX;
-            let key = if has_space { format!("removed rows of {table}") } else { "removed rows".to_owned() };
-            health.report_gap(&key, message);
         }
     }
 
@@ -150,7 +137,9 @@ impl Coverage {
         }
     }
 
-    pub(crate) fn members(&self) -> &Arc<JsonMap> {
+    /// The members for the next offset.
+    pub(crate) fn members(&mut self) -> &Arc<JsonMap> {
+        self.has_new_members = false;
         &self.members
     }
 
@@ -163,6 +152,9 @@ impl Coverage {
         }
         if !due.is_empty() {
             self.store_gaps();
+        }
+        if let Some(text) = self.settings.changed_hiding_tables() {
+            self.set_member(HIDING, Some(&text));
         }
         // Until the additions are among the gaps, the next task must be able to find them again.
         if self.earlier_filters.is_none() {
@@ -220,7 +212,12 @@ impl Coverage {
         }
     }
 
-    fn watches(&self, table: &TableId) -> bool {
+    /// Whether any topic lacks rows, or may do so.
+    pub(super) fn has_gaps(&self) -> bool {
+        self.wants_samples() || self.member(GAPS).is_some()
+    }
+
+    pub(super) fn watches(&self, table: &TableId) -> bool {
         self.settings.captures(table) && self.settings.signal_table.as_ref() != Some(table)
     }
 
@@ -231,10 +228,6 @@ impl Coverage {
             self.missing.insert(table.clone(), cause.to_owned());
         } else {
             self.warn(table, cause);
-        }
-        // A snapshot does not delete the old keys.
-        if cause.starts_with(KEY_CHANGED) {
-            self.report_removed(table, KEY_CHANGED);
         }
     }
 

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use connect_api::Result;
 use serde::{Deserialize, Serialize};
 
 use crate::{Settings, TableId};
-
-pub(super) const KEY_CHANGED: &str = "its key has changed, and the records with the old keys remain";
 
 /// The values that a column's type holds.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -81,7 +80,7 @@ impl Shape {
         let key = self.record_key(table, settings);
         let mut causes = Vec::new();
         if key != old.record_key(table, settings) {
-            causes.push(KEY_CHANGED.to_owned());
+            causes.push("its key has changed".to_owned());
         }
         for ColumnShape { id, name, capacity, is_filled } in &self.columns {
             let was_used = used_names.remove(name);
@@ -100,6 +99,22 @@ impl Shape {
         }
         self.dropped = used_names;
         (!causes.is_empty()).then(|| crate::listing(&causes))
+    }
+
+    /// Refuses a column that was hidden in `old`, and is visible under its new name.
+    pub fn check_renames(&self, old: &Shape, table: &TableId, settings: &Settings) -> Result<()> {
+        for column in &self.columns {
+            if let Some(old) = old.columns.iter().find(|old| old.id == column.id && old.name != column.name) {
+                settings.check_renamed_column(table, &old.name, &column.name)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The names of the key's columns.
+    pub fn key_names(&self) -> Vec<String> {
+        let key = self.columns.iter().filter(|column| self.key.contains(&column.id));
+        key.map(|column| column.name.clone()).collect()
     }
 
     fn record_key(&self, table: &TableId, settings: &Settings) -> Vec<usize> {

@@ -68,9 +68,10 @@ impl Incremental {
             || self.next_missing().is_some()
     }
 
-    /// Refuses a table whose topic has the records of another one.
+    /// Refuses a table whose topic has the records of another one, or records with another key.
     pub fn claim_topic(&mut self, table: &Table) -> Result<()> {
-        self.owners.claim(&self.settings, table, &mut self.coverage)
+        self.owners.claim(&self.settings, table, &mut self.coverage)?;
+        self.coverage.claim(table)
     }
 
     pub fn has_signals(&self) -> bool {

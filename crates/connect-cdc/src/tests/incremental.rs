@@ -201,7 +201,7 @@ fn a_consumer_ends_with_the_table_whatever_happens() {
             task.run(&mut database, 10).await;
         });
         assert_eq!(task.copy, database.rows);
-        assert_eq!(task.stored, place(database.log.len() as i64).offset);
+        assert_eq!(without_tables(&task.stored), place(database.log.len() as i64).offset);
     });
 }
 
@@ -252,7 +252,7 @@ fn missing_rows_are_read_without_a_signal_or_a_write_across_crashes() {
         });
         assert_eq!((task.copy.len(), task.settings.health().warnings().len()), (rows, warnings));
         assert!(database.log.is_empty());
-        assert_eq!(task.stored, place(0).offset);
+        assert_eq!(without_tables(&task.stored), place(0).offset);
     }
 }
 

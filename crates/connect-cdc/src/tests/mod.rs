@@ -26,7 +26,7 @@ pub(crate) fn settings(pairs: &[(&str, &str)]) -> Rc<Settings> {
 pub(crate) fn definition(name: &str, key: Type, texts: &[&str]) -> TableDefinition {
     let texts = texts.iter().map(|name| Column::new(*name, Schema::optional(Type::String)));
     let columns = [Column::new("id", key)].into_iter().chain(texts).collect();
-    TableDefinition { id: TableId::new("s", name), columns, primary_key: vec!["id".into()] }
+    TableDefinition { id: TableId::new("s", name), columns, primary_key: vec!["id".into()], origin: 0 }
 }
 
 pub(crate) fn emitter(settings: &Rc<Settings>, stored: Option<&SourceOffset>) -> Emitter {
@@ -40,6 +40,13 @@ pub(crate) fn place(at: i64) -> Place {
 
 fn offset(record: &SourceRecord) -> &SourceOffset {
     &record.position.as_ref().unwrap().offset
+}
+
+/// The offset without the member that every table with records adds.
+fn without_tables(offset: &SourceOffset) -> SourceOffset {
+    let mut members = offset.to_json();
+    members.remove("barnabas.written");
+    members.into()
 }
 
 /// The value at this path of fields, or null.

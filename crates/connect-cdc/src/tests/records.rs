@@ -72,7 +72,7 @@ fn a_transaction_is_counted_across_a_restart() {
     let number =
         |index: usize, path| field(&records[index].record.as_ref().unwrap().value.value, path).as_i64();
     assert_eq!((number(0, "transaction.total_order"), number(1, "event_count")), (Some(2), Some(2)));
-    assert_eq!(offset(&records[1]), &place(4).offset);
+    assert_eq!(without_tables(offset(&records[1])), place(4).offset);
 }
 
 #[test]

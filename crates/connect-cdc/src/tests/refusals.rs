@@ -119,3 +119,84 @@ fn a_hidden_column_may_be_dropped_but_not_renamed() {
     assert_eq!(check("s.users.email", &[&["id", "email", "age"], &["id", "age", "city"]]), Ok(()));
     assert_eq!(check("s.users.email", &[&["id", "email"], &["id"], &["id", "city"]]), Ok(()));
 }
+
+/// One task, which inserts a row into each table. Returns its last offset.
+fn run(
+    pairs: &[(&str, &str)],
+    stored: Option<&SourceOffset>,
+    tables: &[TableDefinition],
+) -> Result<SourceOffset> {
+    let settings = settings(pairs);
+    let mut emitter = emitter(&settings, stored);
+    emitter.advance(place(0).offset);
+    for definition in tables {
+        let row = vec!["1".into(); definition.columns.len()];
+        emitter.change(&Table::new(&settings, definition.clone())?, Change::Create(row), place(1))?;
+    }
+    Ok(offset(emitter.take().last().unwrap()).clone())
+}
+
+#[test]
+fn a_table_with_records_keeps_its_origin_and_its_key_across_restarts() {
+    let table = TableDefinition { origin: 7, ..definition("t", Type::String, &["a"]) };
+    let replaced = TableDefinition { origin: 8, ..table.clone() };
+    let rekeyed = TableDefinition { primary_key: vec!["a".into()], ..table.clone() };
+    let stored = run(&[], None, std::slice::from_ref(&table)).unwrap();
+    let without_records = run(&[], None, &[]).unwrap();
+    for (next, pairs, expected) in [
+        (&table, &[][..], ""),
+        (&replaced, &[], "was replaced"),
+        (&replaced, &[(ACCEPT_LOSSES, "skipped-changes")], ""),
+        (&replaced, &[("skipped.operations", "d")], ""),
+        (&rekeyed, &[], "another key"),
+        (&rekeyed, &[("message.key.columns", "s.t:id")], ""),
+    ] {
+        let next = std::slice::from_ref(next);
+        let outcome = run(pairs, Some(&stored), next);
+        if let Ok(later) = &outcome {
+            assert!(run(&[], Some(later), next).is_ok(), "{pairs:?}");
+        }
+        let text = refusal(outcome);
+        assert!(text.contains(expected) && text.is_empty() == expected.is_empty(), "{pairs:?}: {text}");
+        assert!(run(pairs, Some(&without_records), next).is_ok());
+    }
+}
+
+#[test]
+fn an_older_offset_may_stand_for_records_of_any_table() {
+    let id = TableId::new("s", "t");
+    for (stored, has_records) in [(None, false), (Some(place(1).offset), true)] {
+        let mut emitter = emitter(&settings(&[]), stored.as_ref());
+        emitter.coverage().assume_written(&id, 7, &[]);
+        assert_eq!(emitter.coverage().check_origin(&id, 8).is_err(), has_records);
+        assert_eq!(emitter.coverage().is_empty(&id), !has_records);
+    }
+}
+
+#[test]
+fn a_rename_between_two_tasks_reveals_no_hidden_column() {
+    let hidden = [("column.exclude.list", "s.t.email")];
+    let table = |name, columns| TableDefinition { origin: 7, ..definition(name, Type::String, columns) };
+    let stored = run(&hidden, None, &[table("t", &["age", "email", "city"])]).unwrap();
+    let next = |definition| refusal(run(&hidden, Some(&stored), &[definition]));
+    assert!(next(table("t", &["contact", "city"])).contains("new name contact"));
+    assert!(next(table("u", &["age", "email", "city"])).contains("new name s.u.email"));
+    assert_eq!(next(table("t", &["age", "city", "zip"])), "");
+}
+
+#[test]
+fn a_key_keeps_its_bytes_when_its_column_is_widened() {
+    let settings = settings(&[]);
+    let mut stored = None;
+    let mut key = |kind, id: Value| {
+        let mut emitter = emitter(&settings, stored.as_ref());
+        let table = Table::new(&settings, definition("t", kind, &[])).unwrap();
+        emitter.change(&table, Change::Create(vec![id]), place(1)).unwrap();
+        let records = emitter.take();
+        stored = Some(offset(records.last().unwrap()).clone());
+        records[0].record.as_ref().unwrap().key.clone()
+    };
+    let narrow = key(Type::Int32, Value::Int32(7));
+    assert_eq!(field(&key(Type::Int64, Value::Int64(1 << 40)).value, "id"), &Value::Int64(1 << 40));
+    assert_eq!(key(Type::Int64, Value::Int64(7)), narrow);
+}

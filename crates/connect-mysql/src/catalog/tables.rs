@@ -170,7 +170,8 @@ impl Catalog {
         self.charsets.get(&self.fold(database)).unwrap_or(&self.server_charset)
     }
 
-    fn key(&self, id: &TableId) -> TableId {
+    /// The name in the case in which the server compares it.
+    pub fn key(&self, id: &TableId) -> TableId {
         TableId { namespace: self.fold(&id.namespace), name: self.fold(&id.name) }
     }
 

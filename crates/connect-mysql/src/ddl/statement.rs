@@ -42,6 +42,23 @@ pub enum Statement {
 }
 
 impl Statement {
+    /// The old and the new name of each table that it renames.
+    pub fn renames(&self) -> Vec<(&TableId, &TableId)> {
+        match self {
+            Statement::AlterTable(id, clauses) => {
+                let mut pairs = Vec::new();
+                for clause in clauses {
+                    if let Alteration::Rename(new) = clause {
+                        pairs.push((id, new));
+                    }
+                }
+                pairs
+            }
+            Statement::RenameTables(pairs) => pairs.iter().map(|(old, new)| (old, new)).collect(),
+            _ => Vec::new(),
+        }
+    }
+
     /// The tables that DDL defines, under their old and new names. A database has an empty table name.
     pub fn subjects(&self) -> Vec<TableId> {
         match self {
@@ -51,11 +68,8 @@ impl Statement {
                 vec![TableId::new(name, "")]
             }
             Statement::CreateTable { id, .. } | Statement::Unreadable(id, _) => vec![id.clone()],
-            Statement::AlterTable(id, clauses) => {
-                let new = clauses
-                    .iter()
-                    .filter_map(|clause| if let Alteration::Rename(new) = clause { Some(new) } else { None });
-                [id].into_iter().chain(new).cloned().collect()
+            Statement::AlterTable(id, _) => {
+                [id].into_iter().chain(self.renames().into_iter().map(|(_, new)| new)).cloned().collect()
             }
             Statement::DropTables(ids) => ids.clone(),
             Statement::RenameTables(pairs) => {

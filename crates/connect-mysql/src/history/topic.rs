@@ -35,7 +35,10 @@ pub struct HistoryTopic {
 impl HistoryTopic {
     pub fn new(config: &Config) -> Result<HistoryTopic> {
         let properties = |client: &str| {
-            let servers = config.string(&format!("{PREFIX}kafka.bootstrap.servers")).to_owned();
+            let servers = config
+                .optional_string(&format!("{PREFIX}kafka.bootstrap.servers"))
+                .unwrap_or_default()
+                .to_owned();
             let mut properties = Properties::from([("bootstrap.servers".to_owned(), servers)]);
             properties.extend(config.with_prefix(&format!("{PREFIX}{client}.")));
             for warning in client::remove_librdkafka_names(&mut properties) {
@@ -159,7 +162,12 @@ impl HistoryTopic {
     }
 
     fn error(&self, error: client::Error) -> Error {
-        Error::from(error).context(format!("the schema history topic {}", self.name))
+        let is_of_settings = matches!(error, client::Error::Config(_))
+            || error.code() == Some(ErrorCode::SaslAuthenticationFailed);
+        let keys =
+            format!(", whose clients take each setting after both {PREFIX}producer. and {PREFIX}consumer.");
+        let keys = if is_of_settings { &keys } else { "" };
+        Error::from(error).context(format!("the schema history topic {}{keys}", self.name))
     }
 }
 

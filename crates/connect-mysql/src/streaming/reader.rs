@@ -50,6 +50,8 @@ pub struct Reader {
     pub(super) captured: BTreeMap<TableId, Option<Rc<Captured>>>,
     /// The captured tables that this reader has seen created, and that have had no rows since.
     pub(super) unwritten: BTreeSet<TableId>,
+    /// The columns that this reader has seen added without a default.
+    pub(super) blank_columns: BTreeSet<(TableId, String)>,
     /// The captured rows before each savepoint of the present transaction.
     pub(super) savepoints: BTreeMap<String, u64>,
     /// The prepared XA transactions that have no captured rows.
@@ -79,6 +81,7 @@ impl Reader {
             last_mapped: BTreeMap::new(),
             captured: BTreeMap::new(),
             unwritten: BTreeSet::new(),
+            blank_columns: BTreeSet::new(),
             savepoints: BTreeMap::new(),
             harmless_xids: BTreeSet::new(),
             chunks: ChunkState::default(),

@@ -9,6 +9,8 @@ use super::{Reader, drift};
 use crate::binlog::{Layout, Operation, Rows, TableMap};
 use crate::capture::Capture;
 use crate::cascades::Parent;
+use crate::catalog::Table;
+use crate::online;
 use crate::values::Captured;
 
 const ADVICE: &str = "The schema history lacks some DDL. Delete the history topic and set snapshot.mode=recovery if no \
@@ -29,13 +31,18 @@ pub(super) struct MappedParent {
 }
 
 impl MappedParent {
-    fn check(&self, rows: &Rows, capture: &Capture) -> Result<()> {
+    fn check(&self, rows: &Rows, capture: &mut Capture) -> Result<()> {
         let settings = &capture.settings.shared;
+        let coverage = capture.emitter.coverage();
+        let has_rows = |child: &TableId| !coverage.is_empty(child);
         match (rows.operation, &self.layout) {
-            (Operation::Delete, _) => self.parent.check_delete(settings, &self.id),
-            (Operation::Update, Some(layout)) => {
-                self.parent.check_updates(settings, &self.id, &rows.images(layout).unwrap_or_default())
-            }
+            (Operation::Delete, _) => self.parent.check_delete(settings, &self.id, has_rows),
+            (Operation::Update, Some(layout)) => self.parent.check_updates(
+                settings,
+                &self.id,
+                &rows.images(layout).unwrap_or_default(),
+                has_rows,
+            ),
             _ => Ok(()),
         }
     }
@@ -92,8 +99,13 @@ impl Reader {
         if let Some(known) = self.captured.get(id) {
             return Ok(known.clone());
         }
+        let hides_column = |table: &Table| {
+            table.columns.iter().any(|column| capture.settings.shared.hides_column(&table.id, &column.name))
+        };
         let captured = match capture.catalog.table(id).cloned() {
             _ if !capture.settings.shared.captures(id) => None,
+            // The copy that an online schema change makes would show what the settings hide in its table.
+            _ if online::changed_table(&capture.catalog, id).is_some_and(hides_column) => None,
             Some(declared) if declared.is_sequence => None,
             Some(declared) => Some(capture.captured(id, declared).await?),
             None => {

@@ -155,12 +155,12 @@ impl Reader {
             capture.catalog = before;
             return Err(error);
         }
-        self.report_changed_tables(statement, &entry.session, &before, capture);
         self.captured.clear();
         self.last_mapped.clear();
         self.cascades.is_current = false;
         capture.review.on_ddl();
         if self.cursor.rows_done() == 0 {
+            self.check_changed_tables(statement, &entry.session, &before, capture)?;
             if !is_alone {
                 self.cursor.position = self.cursor.inside(0);
                 self.cursor.position.progress.event += 1;

@@ -47,7 +47,8 @@ impl Captured {
             columns.push(describe(column, &conversion, &charset));
             charsets.push(charset);
         }
-        let definition = TableDefinition { id: id.clone(), columns, primary_key: declared.key().to_vec() };
+        let definition =
+            TableDefinition { id: id.clone(), columns, primary_key: declared.key().to_vec(), origin: 0 };
         let table = connect_cdc::Table::new(&settings.shared, definition)?;
         for (index, column) in declared.columns.iter().enumerate().filter(|(index, _)| table.needs(*index)) {
             let warning = column.has_doubtful_members.then(|| {

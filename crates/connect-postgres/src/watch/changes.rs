@@ -30,28 +30,38 @@ impl Watch {
         }
         let tables = catalog::tables(database.connection().await?).await?;
         let mut states = state::read(database, &tables).await?;
-        // A table that is dropped or renamed between the queries would only seem to be unpublished.
+        // A table that is dropped or renamed between the queries would only seem to be unpublished, and a partition to be empty.
         let later = catalog::tables(database.connection().await?).await?;
         let names: BTreeMap<u32, &TableId> = later.iter().map(|table| (table.oid, &table.id)).collect();
         if tables.iter().any(|table| {
-            names.get(&table.oid) != Some(&&table.id) && database.setup.shared.captures(&table.id)
+            names.get(&table.oid) != Some(&&table.id)
+                && (table.parent.is_some() || database.setup.shared.captures(&table.id))
         }) {
             return Ok(());
         }
         if let Some(last) = &self.last {
-            report_removed(last, &states, &tables, coverage);
+            note_vanished(last, &states, coverage);
+        }
+        for (id, state) in &states {
+            coverage.check_origin(id, state.oid)?;
+        }
+        if let Some(last) = &self.last {
             for table in &tables {
                 let Some(state) = states.get_mut(&table.id).filter(|state| state.is_published) else {
                     continue;
                 };
-                if let Some(cause) = missing_rows(database, table, state, last, &tables).await? {
-                    coverage.report_missing(&table.id, &cause);
+                let old = last.get(&table.id).filter(|old| old.oid == state.oid && old.is_published);
+                if let Some(old) = old {
+                    state.shape.check_renames(&old.shape, &table.id, &database.setup.shared)?;
+                    if let Some(cause) = removed_rows(database, old, state, &tables).await? {
+                        coverage.check_removed(&table.id, &cause)?;
+                    }
                 }
-                if let Some(old) = last.get(&table.id)
-                    && let Some(partition) = truncated_partition(database, old, state, &tables).await?
-                {
-                    coverage
-                        .report_removed(&table.id, &format!("the partition {} was truncated", partition.id));
+                if let Some(cause) = missing_rows(database, table, state, last, &tables).await? {
+                    if let Some(old) = old {
+                        coverage.assume_written(&table.id, old.oid, &old.shape.key_names());
+                    }
+                    coverage.report_missing(&table.id, &cause);
                 }
             }
         }
@@ -63,16 +73,33 @@ impl Watch {
     }
 }
 
-fn report_removed(last: &States, states: &States, tables: &[Listed], coverage: &Coverage) {
-    for (id, old) in last.iter().filter(|(_, old)| old.is_published) {
-        let cause = match states.get(id).filter(|state| state.oid == old.oid) {
-            Some(state) if old.partitions.is_subset(&state.partitions) => continue,
-            Some(_) => "a partition was dropped or detached",
-            None if tables.iter().any(|table| table.oid == old.oid && table.id == *id) => continue,
-            None => "the table was dropped, renamed or replaced",
-        };
-        coverage.report_removed(id, cause);
+/// A later table of the same name must not add its rows to those of a dropped or renamed one.
+fn note_vanished(last: &States, states: &States, coverage: &mut Coverage) {
+    for (id, old) in last {
+        if old.is_published && states.get(id).is_none_or(|state| state.oid != old.oid) {
+            coverage.assume_written(id, old.oid, &old.shape.key_names());
+        }
     }
+}
+
+/// Why a partitioned table has lost rows without events, if it has.
+async fn removed_rows(
+    database: &mut Database,
+    old: &State,
+    state: &State,
+    tables: &[Listed],
+) -> Result<Option<String>> {
+    for (oid, leaf) in old.leaves.iter().filter(|(oid, _)| !state.partitions.contains(oid)) {
+        let has_rows = match tables.iter().find(|table| table.oid == *oid) {
+            Some(detached) => has_row(database, detached, "true").await?,
+            None => None,
+        };
+        if has_rows.unwrap_or(leaf.has_rows) {
+            return Ok(Some("a partition was dropped or detached".to_owned()));
+        }
+    }
+    let truncated = truncated_partition(database, old, state, tables).await?;
+    Ok(truncated.map(|partition| format!("the partition {} was truncated", partition.id)))
 }
 
 /// Under the root's name, the log has no truncate of a single partition. The partition then has a new file, and no row
@@ -91,12 +118,12 @@ async fn truncated_partition<'a>(
         return Ok(None);
     }
     leaves.retain(|(_, old, leaf)| old.file != leaf.file && (old.has_rows || !leaf.has_statistics));
-    for (oid, ..) in leaves {
+    for (oid, _, leaf) in leaves {
         let Some(partition) = tables.iter().find(|table| table.oid == oid) else { continue };
         let is_older = format!(
             "age(own.xact) NOT BETWEEN 0 AND (SELECT age(xmin) FROM pg_catalog.pg_class WHERE oid = '{oid}')"
         );
-        if has_row(database, partition, &is_older).await? != Some(true) {
+        if !has_row(database, partition, &is_older).await?.unwrap_or(leaf.has_statistics) {
             return Ok(Some(partition));
         }
     }
@@ -170,7 +197,9 @@ fn difference(old: &State, state: &mut State, id: &TableId, settings: &Settings)
             // Every rewrite, also by VACUUM FULL, touches the columns with fast defaults.
             is_rewritten && !is_explained && state.altered.contains(id) && !old.fast_defaults.contains(id)
         } else {
-            state.fast_defaults.contains(id)
+            // Sinks give a new field's default to the old rows, also if it was set later and they are null.
+            state.value_defaults.contains(id)
+                || state.fast_defaults.contains(id)
                 || state.defaults.contains(id) && (is_rewritten || state.file == 0)
         };
     }

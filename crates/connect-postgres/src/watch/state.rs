@@ -41,6 +41,9 @@ pub struct State {
     /// The columns that a rewrite would not leave null.
     #[serde(skip)]
     pub defaults: BTreeSet<usize>,
+    /// The columns with a default that is not null.
+    #[serde(skip)]
+    pub value_defaults: BTreeSet<usize>,
     /// The columns that were last changed in the same transaction as the table.
     #[serde(skip)]
     pub altered: BTreeSet<usize>,
@@ -128,7 +131,9 @@ async fn read_columns(database: &mut Database, tables: &[Listed]) -> Result<BTre
     let version = database.connection().await?.server_version();
     let sql = format!(
         "SELECT c.oid, c.relfilenode, i.indkey, i.count, a.attnum, a.attname, a.atttypid, a.atttypmod, {}, \
-           a.atthasdef OR a.attnotnull, a.xmin = c.xmin \
+           a.atthasdef OR a.attnotnull, a.xmin = c.xmin, \
+           EXISTS (SELECT 1 FROM pg_catalog.pg_attrdef d WHERE d.adrelid = c.oid AND d.adnum = a.attnum \
+             AND d.adbin::text NOT LIKE '%:constisnull true%') \
          FROM pg_catalog.pg_class c LEFT JOIN LATERAL ({}) i ON true \
          JOIN pg_catalog.pg_attribute a ON a.attrelid = c.oid AND a.attnum > 0 AND NOT a.attisdropped \
          WHERE c.oid = ANY ({}) ORDER BY c.oid, a.attnum",
@@ -152,6 +157,7 @@ async fn read_columns(database: &mut Database, tables: &[Listed]) -> Result<BTre
         state.fast_defaults.extend(is_true(row, 8).then_some(id));
         state.defaults.extend(is_true(row, 9).then_some(id));
         state.altered.extend(is_true(row, 10).then_some(id));
+        state.value_defaults.extend(is_true(row, 11).then_some(id));
     }
     Ok(states)
 }
