@@ -213,6 +213,7 @@ impl Schema {
             (Parsed::Avro(avro), "resolved") => {
                 Ok(Some(self.with_exact_numbers(avro.resolved().map_err(Error::Schema)?, as_big_decimal)))
             }
+            (Parsed::Protobuf(protobuf), _) if protobuf.edition_text.is_some() => Ok(None),
             (Parsed::Protobuf(protobuf), "serialized") => Ok(Some(protobuf.serialized())),
             (Parsed::Protobuf(protobuf), "ignore_extensions") => Ok(Some(protobuf.without_extensions())),
             _ => Ok(None),
@@ -228,6 +229,14 @@ impl Schema {
                 protobuf.message(message).ok().map(|found| found.full_name().to_owned())
             }
             Parsed::Json(json) => json.title().map(str::to_owned),
+        }
+    }
+
+    /// The fingerprint by which Avro's single-object encoding names this schema. `None` for the other formats.
+    pub fn avro_fingerprint(&self) -> Option<u64> {
+        match &self.0 {
+            Parsed::Avro(avro) => Some(avro.fingerprint()),
+            _ => None,
         }
     }
 

@@ -7,6 +7,7 @@ mod compare;
 mod decode;
 mod encode;
 mod example;
+mod fingerprint;
 mod forward;
 mod logical;
 mod parse;

@@ -10,7 +10,8 @@ use prost_reflect::{DescriptorPool, FileDescriptor, Kind, MessageDescriptor};
 use protox::file::{File, FileResolver, GoogleFileResolver};
 
 use super::{
-    NO_EDITIONS, Protobuf, is_generated_entry, option_bytes, options, qualify, repair, serialized, well_known,
+    NO_EDITIONS, Protobuf, editions, is_generated_entry, option_bytes, options, qualify, repair, serialized,
+    well_known,
 };
 use crate::{Import, excerpt};
 
@@ -52,15 +53,17 @@ impl FileResolver for Resolver {
 
 pub(super) fn link(text: &str, imports: &[Import]) -> Result<Protobuf, String> {
     let written = parse(OWN_NAME, text)?;
+    let edition_text = editions::has_edition(text).then(|| text.to_owned());
+    let mut has_editions = edition_text.is_some();
     let mut files = BTreeMap::from([(OWN_NAME.to_owned(), written.clone())]);
     // The libraries rely on the shape of Google's own files.
     for import in imports.iter().filter(|import| GoogleFileResolver::new().open_file(&import.name).is_err()) {
-        let file = match serialized::bytes(&import.text) {
-            Some(bytes) => {
-                serialized::to_text(&bytes, None).and_then(|source| parse(&import.name, &source.text))
-            }
-            None => parse(&import.name, &import.text),
+        let text = match serialized::bytes(&import.text) {
+            Some(bytes) => serialized::to_text(&bytes, None).map(|source| source.text),
+            None => Ok(import.text.clone()),
         };
+        has_editions |= text.as_deref().is_ok_and(editions::has_edition);
+        let file = text.and_then(|text| parse(&import.name, &text));
         let file = file.map_err(|error| format!("in the reference {}: {error}", excerpt(&import.name)))?;
         files.entry(import.name.clone()).or_insert(file);
     }
@@ -81,7 +84,8 @@ pub(super) fn link(text: &str, imports: &[Import]) -> Result<Protobuf, String> {
     Ok(Protobuf {
         written,
         linked,
-        flaw,
+        edition_text,
+        flaw: flaw.or(has_editions.then(|| NO_EDITIONS.to_owned())),
         renamed,
         is_from_descriptor: false,
         types_with_wrapper: OnceLock::new(),
@@ -157,15 +161,14 @@ pub(super) fn compile(files: Files, name: &str) -> Result<FileDescriptor, String
 }
 
 fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
+    let proto2 = editions::has_edition(text).then(|| editions::as_proto2(text)).transpose()?;
+    let text = proto2.as_deref().unwrap_or(text);
     let parsed = File::from_source(name, text);
     let parsed = parsed.or_else(|error| {
         with_small_integers(text).and_then(|text| File::from_source(name, &text).ok()).ok_or(error)
     });
     let file = parsed.map_err(|error| {
         let described = format!("{error:?}");
-        if described.ends_with("found 'edition'") {
-            return NO_EDITIONS.to_owned();
-        }
         excerpt(
             described
                 .strip_prefix(&format!("{name}:"))
@@ -174,6 +177,9 @@ fn parse(name: &str, text: &str) -> Result<FileDescriptorProto, String> {
     })?;
     let mut file = file.file_descriptor_proto().clone();
     check_size(&file)?;
+    if proto2.is_some() {
+        editions::apply_features(&mut file);
+    }
     let mut result = Ok(());
     each_option_list(&mut file, &mut |list| {
         result = result.clone().and_then(|()| list.iter().try_for_each(options::check))

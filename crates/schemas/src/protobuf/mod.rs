@@ -2,6 +2,7 @@
 
 mod compare;
 mod descriptor;
+mod editions;
 mod example;
 mod link;
 mod logical;
@@ -14,6 +15,7 @@ mod rounded;
 mod serialized;
 mod size;
 mod text;
+mod to_json;
 mod unknown_any;
 mod values;
 mod well_known;
@@ -30,14 +32,15 @@ pub(crate) use size::declarations;
 use crate::{Import, excerpt};
 use text::Style;
 
-const NO_EDITIONS: &str =
-    "Protobuf editions are not supported: write the file with syntax = \"proto3\" or \"proto2\"";
+const NO_EDITIONS: &str = "Protobuf editions are not supported in the registry: write the file with syntax = \"proto3\" or \"proto2\"";
 
 #[derive(Debug)]
 pub(crate) struct Protobuf {
     /// The file as it is written: type names are not resolved, and options are not interpreted.
     written: FileDescriptorProto,
     linked: FileDescriptor,
+    /// The text of a file with an edition. It stays as it is, because `written` has lost its features.
+    pub edition_text: Option<String>,
     /// Why the file cannot be a new schema, although a registry may hold it.
     flaw: Option<String>,
     /// A name that `linked` has in another spelling, because the linker takes it for a duplicate.
@@ -73,7 +76,7 @@ impl Protobuf {
     }
 
     pub fn text(&self, normalize: bool) -> String {
-        text::write(
+        self.write(
             &self.written,
             Style { linked: normalize.then(|| self.linked.parent_pool()), ..Style::STORED },
         )
@@ -81,7 +84,11 @@ impl Protobuf {
 
     pub fn sorted(&self) -> String {
         let linked = Some(self.linked.parent_pool());
-        text::write(&self.written, Style { linked, is_for_comparison: true, ..Style::STORED })
+        self.write(&self.written, Style { linked, is_for_comparison: true, ..Style::STORED })
+    }
+
+    fn write(&self, file: &FileDescriptorProto, style: Style) -> String {
+        self.edition_text.clone().unwrap_or_else(|| text::write(file, style))
     }
 
     pub fn without_extensions(&self) -> String {

@@ -3,7 +3,7 @@
 use prost_reflect::prost_types::UninterpretedOption;
 
 use super::option_value::Value;
-use super::text::{self, Style};
+use super::text::Style;
 use super::{Protobuf, link, options};
 
 impl Protobuf {
@@ -20,7 +20,7 @@ impl Protobuf {
         if self.is_from_descriptor {
             link::each_option_list(&mut file, &mut |list| list.iter_mut().for_each(remove_rules));
         }
-        text::write(&file, Style::STORED)
+        self.write(&file, Style::STORED)
     }
 }
 

@@ -44,13 +44,15 @@ pub(super) fn to_text(bytes: &[u8], pool: Option<&DescriptorPool>) -> Result<Sou
     let mut undefined = None;
     spell_options(&mut message, &mut undefined);
     let mut file: FileDescriptorProto = message.transcode_to().map_err(invalid)?;
-    if file.syntax() == "editions" {
-        return Err(super::NO_EDITIONS.to_owned());
-    }
     file.source_code_info = None;
     super::link::check_size(&file)?;
     prepare(&mut file.message_type, file.extension.iter_mut().collect(), 0)?;
-    let syntax = if file.syntax() == "proto3" { "" } else { "syntax = \"proto2\";\n" };
+    let syntax = match file.syntax() {
+        "proto3" => "",
+        // The editions differ in nothing that decides a value.
+        "editions" => "edition = \"2023\";\n",
+        _ => "syntax = \"proto2\";\n",
+    };
     Ok(Source { text: syntax.to_owned() + &text::write(&file, Style::STORED), undefined })
 }
 

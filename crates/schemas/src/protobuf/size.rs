@@ -41,7 +41,7 @@ fn in_text(mut rest: &[u8]) -> usize {
 }
 
 /// The bytes up to and with the closing quote. No string goes beyond its line.
-fn string_length(rest: &[u8], quote: u8) -> usize {
+pub(super) fn string_length(rest: &[u8], quote: u8) -> usize {
     let mut length = 0;
     while let Some(byte) = rest.get(length) {
         length += if *byte == b'\\' { 2 } else { 1 };

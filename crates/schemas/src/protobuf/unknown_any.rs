@@ -1,6 +1,6 @@
 //! An `Any` whose type the schema does not have. Its JSON is `{"@type": URL, "@bytes": BASE64}`.
 //!
-//! The library converts an `Any` only if it knows the type. So the bytes pass through it inside a wrapper message, whose
+//! The library encodes an `Any` only if it knows the type. So the bytes pass through it inside a wrapper message, whose
 //! name is appended to the URL meanwhile.
 
 use prost_reflect::MessageDescriptor;
@@ -36,11 +36,6 @@ pub(super) fn content_type(any: &MessageDescriptor, url: &str) -> Option<Message
     any.parent_pool().get_message_by_name(url.rsplit_once('/')?.1)
 }
 
-pub(super) fn wrap(any: &mut Any) {
-    any.type_url.push_str(SUFFIX);
-    any.value = any.value.encode_to_vec();
-}
-
 /// Returns whether there was a wrapper.
 pub(super) fn unwrap(any: &mut Any) -> Result<bool, String> {
     let Some(url) = any.type_url.strip_suffix(SUFFIX) else { return Ok(false) };
@@ -62,17 +57,6 @@ pub(super) fn wrap_json(value: &mut Value, message: &MessageDescriptor) -> bool 
         }
     });
     is_found
-}
-
-pub(super) fn unwrap_json(value: &mut Value, message: &MessageDescriptor) {
-    each_any(value, message, &mut |url, members| {
-        if let Some(url) = url.strip_suffix(SUFFIX)
-            && let Some(bytes) = members.remove("value")
-        {
-            members.insert("@type".to_owned(), url.into());
-            members.insert("@bytes".to_owned(), bytes);
-        }
-    });
 }
 
 /// Takes the URL and the members of an `Any`.

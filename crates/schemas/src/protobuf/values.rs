@@ -2,9 +2,10 @@
 
 use prost_reflect::prost::Message;
 use prost_reflect::prost_types::Any;
-use prost_reflect::{DynamicMessage, ReflectMessage, SerializeOptions};
+use prost_reflect::{DynamicMessage, ReflectMessage};
 use serde_json::Value;
 
+use super::to_json::JsonWriter;
 use super::{Protobuf, logical, unknown_any};
 use crate::readable::Rounded;
 use crate::{VALUE_BYTES, VALUE_DEPTH_MAX, decoded_bytes_max, excerpt, json_size};
@@ -56,30 +57,15 @@ impl Protobuf {
 
     pub fn decode(&self, bytes: &[u8], indexes: &[u32], is_plain: bool) -> Result<Value, String> {
         let descriptor = self.value_type(indexes)?;
-        let mut message = DynamicMessage::decode(descriptor.clone(), bytes).map_err(excerpt)?;
-        let mut inspection =
-            Inspection { memory_left: decoded_bytes_max(bytes), is_encoding: false, wrappers: 0 };
-        inspection.message(&mut message, 0)?;
-        if inspection.wrappers > 0 {
-            let wrapped = message.encode_to_vec();
-            message = DynamicMessage::decode(self.with_wrapper(&descriptor)?, wrapped.as_slice())
-                .map_err(excerpt)?;
-        }
-        let options = SerializeOptions::new()
-            .skip_default_fields(false)
-            .use_proto_field_name(is_plain)
-            .stringify_64_bit_integers(!is_plain);
-        let mut value =
-            message.serialize_with_options(serde_json::value::Serializer, &options).map_err(excerpt)?;
-        if inspection.wrappers > 0 {
-            unknown_any::unwrap_json(&mut value, &descriptor);
-        }
-        Ok(value)
+        let mut message = DynamicMessage::decode(descriptor, bytes).map_err(excerpt)?;
+        Inspection { memory_left: decoded_bytes_max(bytes), is_encoding: false, wrappers: 0 }
+            .message(&mut message, 0)?;
+        Ok(JsonWriter { is_plain }.message(&message))
     }
 }
 
 /// Checks what the library does not: required fields, the size of the JSON, and the depth through `Any`. On its way
-/// it adds the wrappers of `unknown_any`, or removes them for encoding.
+/// it removes the wrappers of `unknown_any` for encoding.
 struct Inspection {
     memory_left: usize,
     is_encoding: bool,
@@ -120,9 +106,6 @@ impl Inspection {
             if self.wrappers > wrappers_before {
                 any.value = content.encode_to_vec();
             }
-        } else if !self.is_encoding {
-            unknown_any::wrap(&mut any);
-            self.wrappers += 1;
         }
         if self.wrappers > wrappers_before {
             message.clear();

@@ -48,6 +48,14 @@ fn exercise(format: Format, text: &str, original: &Schema, random: &mut Random) 
 }
 
 #[test]
+fn changed_editions_never_panic() {
+    let original = Schema::parse(Format::Protobuf, crate::values::EDITION, &[]).unwrap();
+    each_seed(300, |random| {
+        exercise(Format::Protobuf, &change(crate::values::EDITION, random), &original, random)
+    });
+}
+
+#[test]
 fn changed_schemas_never_panic_and_their_stored_text_is_stable() {
     let tables = FORMATS.map(changes);
     each_seed(600, |random| {

@@ -88,7 +88,7 @@ fn a_schema_may_define_googles_types_in_another_shape() {
         let schema = parse(Format::Protobuf, &text);
         let message = schema.message_indexes("google.protobuf.M").unwrap();
         assert!(schema.decode(b"\x12\x02\x08\x01", &message).is_err());
-        assert!(schema.decode(b"\x1a\x02\x0a\x00", &message).is_err());
+        assert!(schema.decode(b"\x1a\x02\x0a\x00", &message).unwrap()["c"]["seconds"].is_array());
         assert!(schema.encode(&json!({"c": "2020-01-01T00:00:00Z"}), &message).is_err());
     }
 }

@@ -1,7 +1,7 @@
 //! Values and schema ids against bytes from the specifications of Avro and Protobuf.
 
-use schemas::Format;
 use schemas::wire::{self, Framed, Guid, SchemaId};
+use schemas::{Format, Schema};
 use serde_json::json;
 
 use crate::parse;
@@ -85,4 +85,82 @@ fn schema_ids_stand_before_the_payload_or_in_a_header() {
         (SchemaId::Guid(guid), (vec![0], &[9][..]))
     );
     assert!([&b""[..], b"\0\0", b"{}"].iter().all(|data| Framed::read(None, data).is_err()));
+}
+
+#[test]
+fn a_protobuf_float_is_short_and_a_part_without_a_text_shows_its_fields() {
+    let text = "syntax = 'proto3'; import 'google/protobuf/timestamp.proto'; import 'google/protobuf/wrappers.proto';
+        message M { float price = 1; google.protobuf.Timestamp at = 2; google.protobuf.FloatValue tax = 3; }";
+    let schema = parse(Format::Protobuf, text);
+    let rows: [(&[u8], _); 4] = [
+        (b"\x0d\x85\xeb\x9f\x41\x1a\x05\x0d\x85\xeb\x9f\x41", json!({"price": 19.99, "tax": 19.99})),
+        (b"\x0d\xff\xff\x7f\x7f", json!({"price": f64::from(f32::MAX)})),
+        (b"\x12\x02\x08\x01", json!({"price": 0.0, "at": "1970-01-01T00:00:01Z"})),
+        (
+            b"\x12\x07\x08\x80\x80\x80\x80\x80\x20",
+            json!({"price": 0.0, "at": {"seconds": 1_i64 << 40, "nanos": 0}}),
+        ),
+    ];
+    for (bytes, value) in &rows {
+        assert_eq!(&schema.decode_readable(bytes, &[]).unwrap(), value);
+    }
+    for (bytes, value) in &rows[..3] {
+        assert_eq!(&schema.encode(value, &[]).unwrap(), bytes);
+    }
+}
+
+pub const EDITION: &str = r#"// A shop
+    edition = "2024"; package shop;
+    import "google/protobuf/go_features.proto"; import option "lint.proto";
+    option features.field_presence = IMPLICIT; option features.(pb.go).api_level = API_OPAQUE;
+    export message Order { /* ; { */
+      reserved old, older; reserved 20 to 30; extensions 100 to max;
+      option (lint) = { a: "}"; b { c: 1 } };
+      int32 id = 1;
+      int32 count = 2 [features.field_presence = EXPLICIT, default = 5];
+      .shop.Order.City to = 3 [features = { message_encoding: DELIMITED }];
+      map<string, City> stops = 4;
+      oneof payment { string card = 5; }
+      Size size = 6 [features.field_presence = EXPLICIT];
+      local message City { string name = 1 [features.field_presence = LEGACY_REQUIRED]; }
+      enum Size { option features.enum_type = CLOSED; SMALL = 1; }
+    }"#;
+
+#[test]
+fn an_edition_is_read_with_its_features_and_keeps_its_text() {
+    let schema = Schema::parse(Format::Protobuf, EDITION, &[]).unwrap();
+    let rows: [(&[u8], _); 2] = [
+        (b"", json!({"id": 0, "stops": {}})),
+        (
+            b"\x10\x00\x1b\x0a\x01K\x1c\x30\x01",
+            json!({"id": 0, "count": 0, "to": {"name": "K"}, "stops": {}, "size": "SMALL"}),
+        ),
+    ];
+    for (bytes, value) in rows {
+        assert_eq!(schema.decode_plain(bytes, &[]).unwrap(), value);
+        assert_eq!(schema.encode(&value, &[]).unwrap(), bytes);
+    }
+    assert!(schema.encode(&json!({"to": {}}), &[]).unwrap_err().to_string().contains("required"));
+    let spelled_map = "edition = '2023'; option features.message_encoding = DELIMITED;
+        message M { repeated .M.AEntry a = 1; message AEntry { option map_entry = true; int32 key = 1; M value = 2; } }";
+    let with_map = Schema::parse(Format::Protobuf, spelled_map, &[]).unwrap();
+    assert_eq!(
+        with_map.decode_plain(b"\x0a\x04\x08\x01\x12\x00", &[]).unwrap(),
+        json!({"a": {"1": {"a": {}}}})
+    );
+    assert_eq!(schema.canonical(), EDITION);
+    assert!(Schema::parse(Format::Protobuf, "edition = '1999';", &[]).is_err());
+}
+
+#[test]
+fn avro_fingerprints_are_those_of_the_apache_library() {
+    let record = r#"{"type":"record","name":"Order","namespace":"shop","doc":"x","fields":[
+        {"name":"next","type":["null","Order"],"default":null},
+        {"name":"size","type":{"type":"enum","name":"Size","symbols":["S","M"]}},
+        {"name":"sizes","type":{"type":"map","values":{"type":"array","items":"Size"}}},
+        {"name":"hash","type":{"type":"fixed","name":"other.Hash","size":4}}]}"#;
+    for text in [record, r#"{"type":"long"}"#] {
+        let theirs = apache_avro::Schema::parse_str(text).unwrap().fingerprint::<apache_avro::rabin::Rabin>();
+        assert_eq!(parse(Format::Avro, text).avro_fingerprint().unwrap().to_le_bytes(), theirs.bytes[..]);
+    }
 }
