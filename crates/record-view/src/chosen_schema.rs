@@ -1,4 +1,4 @@
-//! Avro and Protobuf without a schema id. The user chooses their schema: a subject, or the text of a file.
+//! Avro and Protobuf without a schema id. The user chooses their schema: a subject, or a file.
 //!
 //! Nothing in such bytes says which schema has written them, so each sign of a wrong one is reported.
 
@@ -7,16 +7,22 @@ use std::sync::{Arc, LazyLock};
 
 use barnabas_schema_client::wire::Framed;
 use barnabas_schema_client::{self as registry, Error, Registered, Registry, Schema, SchemaId};
+use base64::Engine;
+use base64::prelude::BASE64_STANDARD;
 use prost_reflect::prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost_reflect::{Kind, MessageDescriptor};
+use record_files::Edit;
 use regex::Regex;
 use schemas::{IMPORTS_MAX, Import};
 
 use crate::decode::Format;
+use crate::descriptor_set::DescriptorSet;
 use crate::with_schema::MessageSchema;
 
 /// The names of messages that an error lists.
 const LISTED_MAX: usize = 20;
+/// Avro's single-object encoding has these bytes, the fingerprint of the schema, and the value.
+const SINGLE_OBJECT: &[u8] = b"\xc3\x01";
 
 static IMPORT: LazyLock<Regex> = LazyLock::new(|| {
     Regex::new(r#"(?m)(?:^|;)\s*import\s*(?:public|weak)?\s*["']([^"'\n]+)"#).expect("the pattern is valid")
@@ -38,6 +44,8 @@ pub struct ChosenSchema {
     origin: Origin,
     /// The indexes of the Protobuf message.
     message: Vec<u32>,
+    /// That of an Avro schema.
+    fingerprint: Option<u64>,
 }
 
 enum Origin {
@@ -66,12 +74,31 @@ impl ChosenSchema {
         ChosenSchema::new(Origin::Subject(registry.version(subject, version)?), message)
     }
 
-    /// Parses an `.avsc` or a `.proto` file. `find_import` gives the text for a path that a `.proto` file imports.
+    /// `None` if the bytes are no descriptor set of Protobuf.
+    pub fn of_descriptor_set(bytes: &[u8], message: Option<&str>) -> Option<Result<ChosenSchema, Error>> {
+        let set = DescriptorSet::read(bytes)?;
+        let files = set.files_with(message);
+        let [file] = files[..] else {
+            let has_several = message.is_none() || !files.is_empty();
+            return Some(Err(unclear_message(if has_several { None } else { message }, set.message_names())));
+        };
+        let parsed =
+            Schema::parse(registry::Format::Protobuf, &BASE64_STANDARD.encode(file), &set.imports(file));
+        Some(parsed.map_err(Error::from).and_then(|schema| ChosenSchema::new(Origin::File(schema), message)))
+    }
+
+    /// Parses an `.avsc` file, a `.proto` file, or a descriptor set in Base64. `find_import` gives the text for a path
+    /// that a `.proto` file imports.
     pub fn of_text(
         text: &str,
         message: Option<&str>,
         find_import: &mut dyn FnMut(&str) -> Option<String>,
     ) -> Result<ChosenSchema, Error> {
+        if let Ok(bytes) = BASE64_STANDARD.decode(text.trim())
+            && let Some(outcome) = ChosenSchema::of_descriptor_set(&bytes, message)
+        {
+            return outcome;
+        }
         let schema = if AVRO_START.is_match(text::trim(text)) {
             Schema::parse(registry::Format::Avro, text, &[])?
         } else {
@@ -81,7 +108,8 @@ impl ChosenSchema {
     }
 
     fn new(origin: Origin, message: Option<&str>) -> Result<ChosenSchema, Error> {
-        let mut chosen = ChosenSchema { origin, message: Vec::new() };
+        let mut chosen = ChosenSchema { origin, message: Vec::new(), fingerprint: None };
+        chosen.fingerprint = chosen.schema().avro_fingerprint();
         let refusal = match (chosen.schema().format(), message) {
             (registry::Format::Json, _) => "it is a JSON Schema, and JSON is read without one",
             (registry::Format::Avro, Some(_)) => "it is Avro, and only Protobuf has messages to choose from",
@@ -125,6 +153,20 @@ impl ChosenSchema {
 
     /// The error says why the bytes do not fit.
     pub(crate) fn decode(&self, bytes: &[u8], is_readable: bool) -> Result<ChosenValue, String> {
+        let single_object = bytes.strip_prefix(SINGLE_OBJECT).and_then(<[u8]>::split_first_chunk);
+        if let Some((own, (named, payload))) = self.fingerprint.zip(single_object) {
+            let named = u64::from_le_bytes(*named);
+            if named == own {
+                return self.decode_checked(payload, is_readable);
+            }
+            // A bare value that begins with the number -98 has the same two bytes.
+            return self.decode_checked(bytes, is_readable).map_err(|_| {
+                format!(
+                    "the bytes have Avro's single-object encoding, and name the schema with the fingerprint \
+                     {named:016x}. The chosen one has {own:016x}"
+                )
+            });
+        }
         self.decode_checked(bytes, is_readable).map_err(|reason| {
             let id = Framed::read(None, bytes).map(|framed| framed.id);
             match id {
@@ -136,6 +178,13 @@ impl ChosenSchema {
                 _ => reason,
             }
         })
+    }
+
+    /// The edit of bytes that this schema has decoded.
+    pub(crate) fn edit<'a>(&'a self, bytes: &'a [u8], json: &'a str) -> Edit<'a> {
+        let prefix = self.fingerprint.map(|own| [SINGLE_OBJECT, &own.to_le_bytes()].concat());
+        let original = prefix.and_then(|prefix| bytes.strip_prefix(&prefix[..])).unwrap_or(bytes);
+        Edit { schema: self.schema(), message: &self.message, original, json }
     }
 
     fn decode_checked(&self, bytes: &[u8], is_readable: bool) -> Result<ChosenValue, String> {
@@ -202,13 +251,16 @@ fn message_indexes(schema: &Schema, name: Option<&str>) -> Result<Vec<u32>, Erro
         Some(name) => (schema.message_indexes(name))
             .or_else(|| schema.message_indexes(&format!("{}.{name}", file.package_name()))),
     };
-    found.ok_or_else(|| {
-        let cause =
-            name.map_or("it has several messages".to_owned(), |name| format!("it has no message {name}"));
-        let more = if outer.len() > LISTED_MAX { ", …" } else { "" };
-        let names = outer[..outer.len().min(LISTED_MAX)].join(", ");
-        Error::Schema(format!("{cause}. Name one of these: {names}{more}"))
-    })
+    found.ok_or_else(|| unclear_message(name, outer.into_iter()))
+}
+
+fn unclear_message(name: Option<&str>, known: impl Iterator<Item = String>) -> Error {
+    let cause = name.map_or("it has several messages".to_owned(), |name| format!("it has no message {name}"));
+    let mut names: Vec<String> = known.take(LISTED_MAX + 1).collect();
+    if let Some(more) = names.get_mut(LISTED_MAX) {
+        "…".clone_into(more);
+    }
+    Error::Schema(format!("{cause}. Name one of these: {}", names.join(", ")))
 }
 
 /// The numbers of the message's fields that the bytes have. `unknown` gets the first other field, at any depth.
@@ -244,6 +296,10 @@ fn known_fields(
 
 #[cfg(test)]
 mod tests {
+    use prost_reflect::prost::Message;
+    use prost_reflect::prost_types::FileDescriptorSet;
+    use testkit::fuzzing::{each_seed, mutate};
+
     use super::*;
 
     const AVRO: &str = r#"{"type":"record","name":"O","fields":[{"name":"id","type":"long"}]}"#;
@@ -261,10 +317,44 @@ mod tests {
         }
     }
 
+    /// The set of `PROTO` and its import.
+    fn descriptor_set() -> Vec<u8> {
+        let city = "syntax = 'proto3'; package shop; message City { string name = 1; }";
+        let imports = [Import { name: "a/city.proto".to_owned(), text: city.to_owned() }];
+        let schema = Schema::parse(registry::Format::Protobuf, PROTO, &imports).unwrap();
+        let message = schema.message_descriptor(&[]).unwrap();
+        let mut file: Vec<_> = message.parent_pool().file_descriptor_protos().cloned().collect();
+        file[1].name = Some("order.proto".to_owned());
+        FileDescriptorSet { file }.encode_to_vec()
+    }
+
+    #[test]
+    fn a_descriptor_set_gives_the_messages_of_all_its_files() {
+        let set = BASE64_STANDARD.encode(descriptor_set());
+        for (message, bytes, expected) in [
+            (Some("Order"), &b"\x08\x07\x12\x03\x0a\x01x"[..], r#"{"id":7,"to":{"name":"x"}} certain"#),
+            (Some("shop.City"), b"\x0a\x01x", r#"{"name":"x"} certain"#),
+            (None, b"", "it has several messages"),
+            (Some("Town"), b"", "no message Town. Name one of these: shop.City, shop.Order, shop.Other"),
+        ] {
+            let outcome = decode(&set, message, bytes);
+            assert!(outcome.contains(expected), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn fuzz_changed_descriptor_sets_are_read_or_refused() {
+        let set = descriptor_set();
+        each_seed(300, |random| drop(ChosenSchema::of_descriptor_set(&mutate(&set, random), Some("Order"))));
+    }
+
     #[test]
     fn bytes_are_decoded_unless_they_show_that_the_schema_is_wrong() {
         for (text, message, bytes, expected) in [
             (AVRO, None, &b"\x0e"[..], r#"{"id":7} certain"#),
+            (r#""int""#, None, b"\xc3\x01\x8f\x5c\x39\x3f\x1a\xd5\x75\x72\x0e", "7 certain"),
+            (AVRO, None, b"\xc3\x01\x8f\x5c\x39\x3f\x1a\xd5\x75\x72\x0e", "fingerprint 7275d51a3f395c8f"),
+            (AVRO, None, b"\xc3\x01", r#"{"id":-98} certain"#),
             (AVRO, None, b"\x0e\x02", "mismatch: 1 bytes follow"),
             (AVRO, None, b"\0\0\0\0\x05\x0e", "may begin with the schema id 5"),
             (&format!("/** Licence */\n// An order\n{AVRO}"), None, b"\x0e", r#"{"id":7} certain"#),

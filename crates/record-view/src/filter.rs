@@ -106,8 +106,13 @@ impl Filter {
     }
 
     pub fn selects_all(&self) -> bool {
-        let patterns = [&self.anywhere, &self.key, &self.value, &self.header];
-        self.field.is_none() && self.expression.is_none() && patterns.iter().all(|pattern| pattern.is_none())
+        self.key.is_none() && !self.can_miss_tombstones()
+    }
+
+    /// Whether the filter can select a record and not the tombstone of its key.
+    pub fn can_miss_tombstones(&self) -> bool {
+        let patterns = [&self.anywhere, &self.value, &self.header];
+        self.field.is_some() || self.expression.is_some() || patterns.iter().any(|pattern| pattern.is_some())
     }
 
     /// The fields of the condition that no tested record has had: misspelled names, or texts without their quotes.

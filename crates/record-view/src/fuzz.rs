@@ -95,7 +95,7 @@ fn any_quoted_name_finds_its_field_and_groups_add_up() {
         assert_eq!(Fields::new(record, &decoder).json(&field), "7");
 
         let path = mutate(br#"_value.a[1]["b"]"#, random);
-        let Ok(mut counts) = Counts::new(Some(&String::from_utf8_lossy(&path))) else { return };
+        let Ok(mut counts) = Counts::new(&[&String::from_utf8_lossy(&path)], None) else { return };
         let values: Vec<_> = (0..5).map(|_| sample(random)).collect();
         for value in &values {
             record.value = Some(value);

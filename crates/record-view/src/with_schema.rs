@@ -61,6 +61,20 @@ pub enum Notice {
     UnknownFields(String),
 }
 
+impl Notice {
+    pub fn reason(&self) -> String {
+        match self {
+            Notice::NoRegistry => NO_REGISTRY.to_owned(),
+            Notice::RegistryFailure(error) => error.to_string(),
+            Notice::UnknownSchema(reason)
+            | Notice::Mismatch(reason)
+            | Notice::Doubt(reason)
+            | Notice::PossibleSchema(reason)
+            | Notice::UnknownFields(reason) => reason.clone(),
+        }
+    }
+}
+
 /// The schemas of one reader, which may read several topics.
 #[derive(Default)]
 pub struct Schemas {

@@ -7,12 +7,14 @@
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use client::EARLIEST;
 use gateway::ApiError;
 use record_view::{Peak, Timeline, Times, Turns};
+use tokio::time::Instant;
 
-use super::events::{Progress, Sink};
+use super::events::{Count, Event, Output, Progress, Sink, UndecodedRecord};
 use super::scan::{Keep, Line, Scan, Selection};
 use super::source::Source;
 
@@ -28,6 +30,9 @@ const WINDOW_FETCHES_MAX: usize = 64;
 /// lane's share of `LOOKBACK_BYTES`.
 const LOOKBACK_RECORDS: usize = 100;
 const LOOKBACK_BYTES: usize = 4 << 20;
+/// The time between two partial counts. It grows with their size.
+const PARTIAL_COUNT_INTERVAL: Duration = Duration::from_millis(500);
+const INTERVAL_FOR_EACH_GROUP: Duration = Duration::from_micros(200);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Direction {
@@ -48,6 +53,9 @@ struct Lane {
     fetch_bytes: usize,
     /// The offsets of the next window.
     window: i64,
+    /// The offsets of the undecoded records of the last scan. Those in `remaining` are scanned again, perhaps by the next
+    /// reader, so they do not count yet.
+    undecoded: Vec<i64>,
 }
 
 impl Lane {
@@ -58,6 +66,11 @@ impl Lane {
             (Some(line), Direction::Forwards | Direction::ByPartition) => line.offset..self.unread.end,
             (Some(line), Direction::Backwards) => self.unread.start..line.offset + 1,
         }
+    }
+
+    fn passed_undecoded(&self, direction: Direction) -> u64 {
+        let remaining = self.remaining(direction);
+        self.undecoded.iter().filter(|offset| !remaining.contains(offset)).count() as u64
     }
 
     /// Lets the lane wait for its next turn, unless it has finished. The newest times go first.
@@ -87,7 +100,7 @@ pub struct Browse {
     /// The messages that the caller still wants.
     wanted: usize,
     held_bytes: usize,
-    undecoded: u64,
+    sent: u64,
     progress: Progress,
 }
 
@@ -108,10 +121,11 @@ impl Browse {
             peak: None,
             fetch_bytes: FETCH_BYTES.start,
             window,
+            undecoded: Vec::new(),
         };
         let lanes = ranges.into_iter().map(lane).collect();
         let (selection, progress) = (Arc::new(selection), Progress::default());
-        Browse { source, selection, direction, lanes, wanted: limit, held_bytes: 0, undecoded: 0, progress }
+        Browse { source, selection, direction, lanes, wanted: limit, held_bytes: 0, sent: 0, progress }
     }
 
     /// Sends messages until the limit or the end of the ranges.
@@ -124,6 +138,8 @@ impl Browse {
         for (index, lane) in self.lanes.iter().enumerate() {
             lane.enqueue(index, direction, &mut queue);
         }
+        let is_counting = self.selection.is_check || self.selection.output == Output::Count;
+        let mut partial_count_at = Instant::now() + PARTIAL_COUNT_INTERVAL;
         while self.wanted > 0
             && let Some(index) = queue.pop()
         {
@@ -131,9 +147,14 @@ impl Browse {
                 self.held_bytes -= line.bytes.capacity();
                 self.wanted -= 1;
                 queue.on_taken();
-                sink.message(&line.bytes).await;
+                self.sent += 1;
+                if !is_counting {
+                    sink.message(&line.bytes).await;
+                }
             } else {
                 self.free_memory(&queue);
+                self.progress.undecoded.count += self.lanes[index].passed_undecoded(direction);
+                self.lanes[index].undecoded.clear();
                 match direction {
                     Direction::Forwards | Direction::ByPartition => self.scan_forwards(index).await?,
                     Direction::Backwards => self.scan_backwards(index, sink).await?,
@@ -144,22 +165,45 @@ impl Browse {
             self.lanes[index].enqueue(index, direction, &mut queue);
             if sink.is_due() {
                 sink.progress(self.progress()).await;
+                if is_counting && Instant::now() >= partial_count_at {
+                    let count = self.count();
+                    let interval =
+                        PARTIAL_COUNT_INTERVAL + INTERVAL_FOR_EACH_GROUP * count.groups.len() as u32;
+                    sink.event(&Event::PartialCount(count)).await;
+                    partial_count_at = Instant::now() + interval;
+                }
             }
         }
-        if self.undecoded > 0 && self.selection.output.is_file() {
+        self.conclude(is_counting, sink).await
+    }
+
+    async fn conclude(&mut self, is_counting: bool, sink: &mut Sink) -> Result<(), ApiError> {
+        let undecoded = self.progress().undecoded;
+        // A record that is not decoded has no fields, which says nothing about their spelling.
+        if undecoded.count < self.progress.records {
+            self.progress.missing_fields = self.selection.filter.missing_fields();
+        }
+        if is_counting {
+            sink.event(&Event::Count(self.count())).await;
+        } else if self.selection.output.is_file()
+            && !self.selection.allows_undecoded
+            && let Some(UndecodedRecord { partition, offset, reason }) = undecoded.first
+        {
             let text = format!(
-                "Messages that a schema does not decode with certainty may be missing or misread ({} in all). Choose \
-                 the formats of the key and the value, or download CSV or JSON without conditions and columns.",
-                self.undecoded
+                "Messages that could not be decoded with certainty may be missing or misread ({} in all). Choose the \
+                 formats of the key and the value, or add allow_undecoded=true. Partition {partition}, offset {offset}: \
+                 {reason}",
+                undecoded.count
             );
             return Err(ApiError::new(422, text));
         }
-        let missing_fields = self.selection.filter.missing_fields();
-        match self.selection.export.summary(self.undecoded, missing_fields.clone()) {
-            Some(summary) => sink.event(&summary).await,
-            None => self.progress.missing_fields = missing_fields,
-        }
         Ok(())
+    }
+
+    fn count(&self) -> Count {
+        let (count, groups) = self.selection.export.counted().unwrap_or((self.sent, Vec::new()));
+        let Progress { undecoded, missing_fields, .. } = self.progress();
+        Count { count, groups, undecoded, missing_fields }
     }
 
     /// Where the reader stands. A reader that starts at its cursor sends exactly the messages that this one has not.
@@ -171,6 +215,10 @@ impl Browse {
             let position =
                 if self.direction == Direction::Backwards { remaining.end } else { remaining.start };
             progress.cursor.0.insert(lane.partition, position);
+            progress.undecoded.count += lane.passed_undecoded(self.direction);
+        }
+        if progress.undecoded.count == 0 {
+            progress.undecoded.first = None;
         }
         progress
     }
@@ -206,9 +254,9 @@ impl Browse {
         let count = self.wanted.min(lane.window as usize);
         lane.window = (lane.window * 2).min(1 << 20);
         let scan = Scan::new(lane.partition, lane.unread.clone(), Keep::First(count));
-        let Some(scan) = self.step(index, scan).await? else { return Ok(()) };
+        let Some(mut scan) = self.step(index, scan).await? else { return Ok(()) };
         self.progress.records += scan.records;
-        self.undecoded += scan.undecoded;
+        self.take_undecoded(index, &mut scan);
         let lane = &mut self.lanes[index];
         lane.unread = scan.offsets;
         lane.reached = scan.times.map(|(_, last)| last).or(lane.reached);
@@ -237,6 +285,7 @@ impl Browse {
         }
         self.progress.records += scan.records;
         let Some(earlier) = self.look_back(index, start, &scan).await? else { return Ok(()) };
+        self.take_undecoded(index, &mut scan);
         for line in &mut scan.lines {
             line.times = earlier.raised(line.offset, line.times);
         }
@@ -249,6 +298,12 @@ impl Browse {
         lane.window = if is_too_large { (size / 2).max(1) } else { size.saturating_mul(2) };
         lane.found = scan.lines.into_iter().rev().collect();
         Ok(())
+    }
+
+    fn take_undecoded(&mut self, index: usize, scan: &mut Scan) {
+        self.lanes[index].undecoded = std::mem::take(&mut scan.undecoded);
+        let first = &mut self.progress.undecoded.first;
+        *first = first.take().or(scan.first_undecoded.take());
     }
 
     /// The timeline of the records before a window. `None` if the lane has a new range.

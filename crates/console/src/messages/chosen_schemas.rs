@@ -14,7 +14,8 @@ use super::workers::on_worker;
 
 const FILES_MAX: usize = 250;
 
-/// The schema files of the keys and of the values: an `.avsc` file, or a `.proto` file and then those that it imports.
+/// The schema files of the keys and of the values: an `.avsc` file, a descriptor set in Base64, or a `.proto` file and
+/// then those that it imports.
 #[derive(Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = MessageSchemaFiles)]

@@ -31,29 +31,59 @@ pub enum Event {
         partition_count: usize,
         /// Partitions that are left out because they have no leader.
         unavailable: Vec<i32>,
+        /// Whether records are left out because an open transaction begins before them.
+        ends_before_open_transaction: bool,
     },
     Message(Box<Message>),
     Progress(Progress),
-    /// With `format=count`, just before `end`.
-    Count {
-        count: u64,
-        /// The most frequent first.
-        groups: Vec<Group>,
-        /// The records that may be counted wrongly, because their schemas could not decode them with certainty.
-        undecoded: u64,
-        /// The fields of `filter` that no record has had.
-        missing_fields: Vec<String>,
-    },
+    /// The count of the records that are read so far.
+    PartialCount(Count),
+    /// With `format=count` or `check=true`, just before `end`.
+    Count(Count),
     End(Progress),
     Error(ApiError),
 }
 
 #[derive(Serialize, ToSchema)]
+#[schema(as = MessageCount)]
+pub struct Count {
+    pub count: u64,
+    /// By time, and then the most frequent first.
+    pub groups: Vec<Group>,
+    #[serde(flatten)]
+    pub undecoded: Undecoded,
+    /// The fields of `filter` that no record has had.
+    pub missing_fields: Vec<String>,
+}
+
+#[derive(Serialize, ToSchema)]
 #[schema(as = MessageGroup)]
 pub struct Group {
-    /// JSON as text, so that numbers keep all digits. A missing field is `null`.
-    pub value: String,
+    /// With `bucket_ms`, the start of the bucket.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timestamp: Option<i64>,
+    /// With `group_by`, JSON as text, so that numbers keep all digits: an array for several fields. A missing field is `null`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<String>,
     pub count: u64,
+}
+
+/// The records that may be missed, counted or shown wrongly, because their schemas did not decode them with certainty.
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
+#[schema(as = MessagesUndecoded)]
+pub struct Undecoded {
+    #[serde(rename = "undecoded")]
+    pub count: u64,
+    #[serde(rename = "first_undecoded", skip_serializing_if = "Option::is_none")]
+    pub first: Option<UndecodedRecord>,
+}
+
+#[derive(Clone, Debug, Serialize, ToSchema)]
+#[schema(as = MessageUndecoded)]
+pub struct UndecodedRecord {
+    pub partition: i32,
+    pub offset: i64,
+    pub reason: String,
 }
 
 /// How far a reader has come.
@@ -71,6 +101,8 @@ pub struct Progress {
     pub remaining: i64,
     /// The offsets over which a live reader has jumped.
     pub skipped: i64,
+    #[serde(flatten)]
+    pub undecoded: Undecoded,
     /// In `end`, the fields of `filter` that no record has had.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub missing_fields: Vec<String>,

@@ -4,10 +4,10 @@ use std::sync::{Mutex, PoisonError};
 
 use gateway::ApiError;
 use record_files::dump;
-use record_view::{Counts, Decoder, Field, Fields, Record, unquoted};
+use record_view::{Buckets, Counts, Decoder, DumpedKeys, Field, Fields, Outline, Record, unquoted};
 use serde_json::json;
 
-use super::events::{Event, Group, Output, csv_row, csv_text};
+use super::events::{Group, Output, csv_row, csv_text};
 use super::message::Message;
 use super::scan::{Selection, WHOLE_RECORD_BYTES_MAX};
 use super::single;
@@ -16,26 +16,35 @@ use crate::list::inert;
 
 /// Each column is one pass over the message.
 const COLUMNS_MAX: usize = 100;
+/// The keys that a filtered dump remembers, in about 70 MiB.
+const DUMPED_KEYS_MAX: usize = 5_000_000;
+/// The outline of a MessagePack value is made of this much JSON.
+const OUTLINED_BYTES_MAX: usize = 4 << 20;
 const PLACE_COLUMNS: [&str; 3] = ["partition", "offset", "timestamp"];
 
 pub enum Export {
     Messages,
     Columns(Columns),
-    Dump(Mutex<dump::Writer>),
+    Dump(Mutex<dump::Writer>, Mutex<DumpedKeys>),
     Counts(Mutex<Counts>),
 }
 
 impl Export {
-    /// `columns` has one field in each line.
-    pub fn new(output: Output, columns: &str, group_by: &str) -> Result<Export, String> {
+    /// `columns` and `group_by` have one field in each line.
+    pub fn new(
+        output: Output,
+        columns: &str,
+        group_by: &str,
+        buckets: Option<Buckets>,
+    ) -> Result<Export, String> {
         if !columns.is_empty() && !matches!(output, Output::Csv | Output::Ndjson) {
             return Err("`columns` needs format=csv or format=ndjson.".to_owned());
         }
-        let group_by = Some(group_by).filter(|field| !field.is_empty());
         Ok(match output {
-            Output::Count => Export::Counts(Counts::new(group_by)?.into()),
-            _ if group_by.is_some() => return Err("`group_by` needs format=count.".to_owned()),
-            Output::Dump => Export::Dump(Mutex::default()),
+            Output::Count => Export::Counts(Counts::new(&Vec::from_iter(group_by.lines()), buckets)?.into()),
+            _ if !group_by.is_empty() => return Err("`group_by` needs format=count.".to_owned()),
+            _ if buckets.is_some() => return Err("`bucket_ms` needs format=count.".to_owned()),
+            Output::Dump => Export::Dump(Mutex::default(), Mutex::default()),
             _ if columns.is_empty() => Export::Messages,
             _ => Export::Columns(Columns::parse(columns)?),
         })
@@ -49,6 +58,24 @@ impl Export {
             _ => csv_row(Message::CSV_COLUMNS),
         };
         [Vec::from("\u{feff}"), labels].concat()
+    }
+
+    /// Whether the export gets a record: the selected ones, and for a dump also the tombstones of their keys.
+    pub fn takes(
+        &self,
+        record: &Record<'_>,
+        is_selected: bool,
+        selection: &Selection,
+    ) -> Result<bool, ApiError> {
+        let (Export::Dump(_, keys), true) = (self, selection.filter.can_miss_tombstones()) else {
+            return Ok(is_selected);
+        };
+        let mut keys = keys.lock().unwrap_or_else(PoisonError::into_inner);
+        if keys.count() > DUMPED_KEYS_MAX {
+            let text = format!("A filtered dump has more than {DUMPED_KEYS_MAX} keys. Use barnabas consume.");
+            return Err(ApiError::new(422, text));
+        }
+        Ok(keys.keeps(selection.decoder.topic(), record, is_selected))
     }
 
     /// `None` for a count.
@@ -74,11 +101,17 @@ impl Export {
                     && let Ok(record) = record()
                 {
                     message.matches = filter.excerpts(&record, decoder);
+                    if selection.has_outlines && message.value.as_ref().is_some_and(|value| value.is_cut) {
+                        let [_, place] = record.places();
+                        let value =
+                            decoder.decode(record.value.unwrap_or_default(), place, OUTLINED_BYTES_MAX);
+                        message.outline = Outline::of(&value.text);
+                    }
                 }
                 Ok(Some(output.message(message)))
             }
             Export::Columns(columns) => columns.row(record()?, decoder, output).map(Some),
-            Export::Dump(writer) => {
+            Export::Dump(writer, _) => {
                 let mut line = Vec::new();
                 let mut writer = writer.lock().unwrap_or_else(PoisonError::into_inner);
                 writer.write(&decoder.for_dump(&record()?), &mut line);
@@ -92,13 +125,13 @@ impl Export {
         }
     }
 
-    /// The result of a count.
-    pub fn summary(&self, undecoded: u64, missing_fields: Vec<String>) -> Option<Event> {
+    /// The total and the groups of a count.
+    pub fn counted(&self) -> Option<(u64, Vec<Group>)> {
         let Export::Counts(counts) = self else { return None };
         let counts = counts.lock().unwrap_or_else(PoisonError::into_inner);
         let groups = counts.groups().unwrap_or_default().into_iter();
-        let groups = groups.map(|(value, count)| Group { value: value.to_owned(), count }).collect();
-        Some(Event::Count { count: counts.total(), groups, undecoded, missing_fields })
+        let groups = groups.map(|(group, count)| Group { timestamp: group.time, value: group.json(), count });
+        Some((counts.total(), groups.collect()))
     }
 }
 

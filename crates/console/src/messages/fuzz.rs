@@ -41,7 +41,7 @@ fn batch(codec: Codec, values: &[Vec<u8>]) -> Vec<u8> {
 }
 
 fn fetched(bytes: Vec<u8>) -> Fetched {
-    Fetched { bytes: bytes.into(), aborted: Vec::new() }
+    Fetched { bytes: bytes.into(), ..Fetched::default() }
 }
 
 fn selection(topic: &str, conditions: &Conditions<'_>) -> Option<Selection> {
@@ -51,7 +51,10 @@ fn selection(topic: &str, conditions: &Conditions<'_>) -> Option<Selection> {
         decoder,
         output: Output::Events,
         export: Export::Messages,
-        is_complete: false,
+        times: Default::default(),
+        has_outlines: true,
+        is_check: false,
+        allows_undecoded: false,
     })
 }
 
@@ -64,6 +67,7 @@ fn a_walk_finds_exactly_the_records_of_its_offsets() {
         let offsets = random.below(4) as i64..(4 + random.below(12)) as i64;
         let mut walk = Walk {
             offsets: offsets.clone(),
+            times: Default::default(),
             record_bytes_max: 50_000,
             bytes_max: usize::MAX,
             bytes: 0,

@@ -167,6 +167,9 @@ impl Live {
         self.messages.left -= scan.lines.len() as f64;
         self.positions.insert(partition, scan.offsets.start);
         self.progress.skipped += start - position;
+        let undecoded = &mut self.progress.undecoded;
+        undecoded.count += scan.undecoded.len() as u64;
+        undecoded.first = undecoded.first.take().or(scan.first_undecoded.take());
         self.progress.records += scan.records;
         self.progress.bytes += scan.bytes as u64;
         Ok(scan)

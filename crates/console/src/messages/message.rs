@@ -6,12 +6,12 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use client::ProducerRecord;
 use gateway::Access;
-use record_view::{Decoder, Excerpt, Format, Formats, MessageSchema, Place, Record, Schemas};
+use record_view::{Decoder, Excerpt, Format, Formats, MessageSchema, Outline, Place, Record, Schemas};
 use records::TimestampType;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::walk::{Entry, Found};
+use super::walk::{Entry, Found, Transaction};
 
 /// A reader waits this long for a schema, and then shows the bytes.
 const SCHEMA_TIMEOUT: Duration = Duration::from_secs(3);
@@ -32,7 +32,8 @@ pub struct Extent {
 }
 
 impl Extent {
-    pub const LIST: Extent = Extent { key_bytes: 256, value_bytes: 1024, header_bytes: 128, headers: 8 };
+    /// Has the reason of a connector's dead letter, which is the ninth of ten headers.
+    pub const LIST: Extent = Extent { key_bytes: 256, value_bytes: 1024, header_bytes: 512, headers: 16 };
     pub const WHOLE: Extent =
         Extent { key_bytes: usize::MAX, value_bytes: usize::MAX, header_bytes: usize::MAX, headers: 10_000 };
 }
@@ -58,12 +59,18 @@ pub struct Message {
     /// -1 unless the producer is idempotent.
     pub producer_id: i64,
     pub is_transactional: bool,
+    /// Set unless the record is committed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub transaction: Option<Transaction>,
     /// Why key, value and headers are missing. A search cannot look into such a record, and always lists it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub problem: Option<String>,
     /// In a list, where the search has matched. The place may lie beyond the cut.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub matches: Vec<Excerpt>,
+    /// With `outline=true`, the fields of a value that is cut.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outline: Option<Outline>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -105,6 +112,7 @@ impl Message {
             compression: found.batch.codec().map_or("unknown", |codec| codec.name()),
             producer_id: found.batch.producer_id().0,
             is_transactional: found.batch.is_transactional(),
+            transaction: found.transaction,
             ..Message::default()
         };
         match &found.entry {
@@ -121,7 +129,7 @@ impl Message {
     }
 
     /// A record that is not sent yet. What the producer or the broker will choose is -1.
-    pub fn unsent(record: &ProducerRecord, decoder: &Decoder) -> Message {
+    pub fn unsent(record: &ProducerRecord, decoder: &Decoder, extent: Extent) -> Message {
         let mut message = Message {
             partition: record.partition.unwrap_or(-1),
             offset: -1,
@@ -129,7 +137,7 @@ impl Message {
             producer_id: -1,
             ..Message::default()
         };
-        message.fill(&Record::of_producer(record), decoder, Extent::LIST);
+        message.fill(&Record::of_producer(record), decoder, extent);
         message
     }
 

@@ -8,7 +8,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_DISPOSITION, CONTENT_TYPE};
 use axum::response::{IntoResponse, Response};
 use client::{EARLIEST, LATEST, TopicMetadata, boxed};
 use gateway::{Access, ApiError, Params};
-use record_view::{ChosenSchemas, Conditions, Filter, Format, Formats, Matching};
+use record_view::{Buckets, ChosenSchemas, Conditions, Filter, Format, Formats, Matching, TimeRange};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
@@ -47,9 +47,9 @@ pub struct ReadQuery {
     from: Option<Start>,
     /// The first offset in each partition.
     offset: Option<i64>,
-    /// Milliseconds since 1970.
+    /// Only records from this time on, in milliseconds since 1970.
     time: Option<i64>,
-    /// Ends each partition before its first record from this time on, in milliseconds since 1970.
+    /// Only records before this time, in milliseconds since 1970. A late one can be anywhere, so all newer offsets are read.
     until: Option<i64>,
     /// Continues where an earlier response has stopped, in the direction of `from`.
     cursor: Option<String>,
@@ -59,7 +59,7 @@ pub struct ReadQuery {
     limit: Option<usize>,
     /// Gives all matches, one partition after the other and oldest first, or else fails. `dump` and `count` always do.
     all: bool,
-    /// Leaves out the records of open and aborted transactions. Only a dump does so by default.
+    /// Leaves out the records of open and aborted transactions. Only a list has them by default, and marks them.
     committed: Option<bool>,
     /// A condition on key, value or headers.
     search: String,
@@ -96,8 +96,19 @@ pub struct ReadQuery {
     format: Output,
     /// The fields that `csv` and `ndjson` give in place of the value and the headers, one in each line.
     columns: String,
-    /// The field by which `count` groups, or `_key` or `_partition`.
+    /// The fields by which `count` groups, or `_key` or `_partition`, one in each line.
     group_by: String,
+    /// Groups a `count` by the records' timestamps, in buckets of this length.
+    bucket_ms: Option<i64>,
+    /// The zone whose clocks the buckets follow, such as `Europe/Berlin` or `+01:00`. Of several with commas between them,
+    /// the first that the console knows. UTC unless given.
+    time_zone: String,
+    /// Gives the events of a count in place of a file. They tell what the file would have, or why it would fail.
+    check: bool,
+    /// Lets a file end without an error although records could not be decoded.
+    allow_undecoded: bool,
+    /// Adds the `outline` of each JSON value that a list cuts.
+    outline: bool,
 }
 
 impl ReadQuery {
@@ -129,6 +140,9 @@ impl ReadQuery {
             return Err(ApiError::bad_request(
                 "all=true, format=dump and format=count take no `limit` and no from=live.",
             ));
+        }
+        if self.check && !self.format.is_file() {
+            return Err(ApiError::bad_request("check=true needs format=csv, format=ndjson or format=dump."));
         }
         if self.limit == Some(0) {
             Err(ApiError::bad_request("`limit` must be 1 or more."))
@@ -166,11 +180,15 @@ impl ReadQuery {
         })?;
         let encoding = record_view::encoding(&self.encoding)?;
         let formats = Formats { key: self.key_format, value: self.value_format, encoding };
+        let buckets = self.bucket_ms.map(|ms| Buckets::in_named_zone(ms, &self.time_zone)).transpose()?;
         Ok(Selection {
+            times: TimeRange { since: self.time, until: self.until },
             filter,
             decoder: decoder(access, topic, formats, self.readable).with_chosen_schemas(chosen),
-            export: Export::new(self.format, &self.columns, &self.group_by)?,
-            is_complete: self.is_complete(),
+            export: Export::new(self.format, &self.columns, &self.group_by, buckets)?,
+            has_outlines: self.outline,
+            is_check: self.check,
+            allows_undecoded: self.allow_undecoded,
             output: self.format,
         })
     }
@@ -205,12 +223,7 @@ impl ReadQuery {
         };
         let (firsts, ends) =
             (source.offsets(partitions, EARLIEST).await?, source.offsets(partitions, LATEST).await?);
-        let untils = match self.until {
-            Some(until) => source.offsets(partitions, until).await?,
-            None => Default::default(),
-        };
         let range = |(partition, end): (i32, i64)| {
-            let end = untils.get(&partition).filter(|at| **at >= 0).map_or(end, |at| end.min(*at));
             let first = firsts.get(&partition).map_or(end, |first| end.min(*first));
             let usual = if start == Start::Beginning { first } else { self.offset.unwrap_or(end) };
             let position =
@@ -234,8 +247,8 @@ impl Reader {
         }
     }
 
-    async fn run(mut self, mut sink: Sink, partition_count: usize, unavailable: Vec<i32>) {
-        sink.event(&Event::Start { progress: self.progress(), partition_count, unavailable }).await;
+    async fn run(mut self, mut sink: Sink, start: Event) {
+        sink.event(&start).await;
         let outcome = match &mut self {
             Reader::Browse(browse) => browse.run(&mut sink).await,
             Reader::Live(live) => live.run(&mut sink).await,
@@ -280,10 +293,9 @@ async fn read(
     let start = query.start()?;
     let chosen = query.chosen_schemas(&access, files).await?;
     let selection = query.selection(&access, &name, chosen).map_err(ApiError::bad_request)?;
-    let output = query.format;
+    let output = if query.check { Output::Count } else { query.format };
     let cursor = query.cursor.as_deref().filter(|text| !text.is_empty()).map(str::parse).transpose()?;
-    // An import would turn aborted records into valid ones.
-    let is_committed = query.committed.unwrap_or(output == Output::Dump);
+    let is_committed = query.committed.unwrap_or(output != Output::Events);
     let source = Source::open(&access, &name, is_committed).await?;
     let topic = source.describe().await?;
     let mut partitions = query.partitions(&topic, cursor.as_ref())?;
@@ -301,7 +313,8 @@ async fn read(
         return Err(ApiError::new(503, text));
     }
     let mut file_name = name;
-    if query.is_complete() && is_committed && source.ends_early(&partitions).await? {
+    let ends_before_open_transaction = is_committed && source.ends_early(&partitions).await?;
+    if ends_before_open_transaction {
         // A browser shows nothing else of a download.
         file_name += ".before-open-transaction";
     }
@@ -326,7 +339,10 @@ async fn read(
         let direction = if start == Start::End { Direction::Backwards } else { Direction::Forwards };
         Reader::Browse(Browse::new(source, selection, direction, ranges, limit))
     };
-    let running = reader.run(sink, topic.partitions.len(), unavailable);
+    let progress = reader.progress();
+    let partition_count = topic.partitions.len();
+    let running = reader
+        .run(sink, Event::Start { progress, partition_count, unavailable, ends_before_open_transaction });
     tokio::spawn(boxed(async move {
         tokio::select! {
             () = running => {}

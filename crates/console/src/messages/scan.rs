@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 
 use gateway::ApiError;
 use protocol::ErrorCode;
-use record_view::{Decoder, Filter, Notice, Record, Timeline, Times};
+use record_view::{Decoder, Filter, Notice, Record, TimeRange, Timeline, Times};
 
-use super::events::Output;
+use super::events::{Output, UndecodedRecord};
 use super::export::Export;
 use super::walk::{Entry, Fetched, Found, Walk};
 use super::workers::{Caller, on_worker};
@@ -28,12 +28,43 @@ const STEP_TIME: Duration = Duration::from_millis(200);
 
 /// What a reader selects, and how it writes it.
 pub struct Selection {
+    pub times: TimeRange,
     pub filter: Filter,
     pub decoder: Decoder,
     pub output: Output,
     pub export: Export,
-    /// Whether the caller wants all matches, and an error where some could be missing.
-    pub is_complete: bool,
+    pub has_outlines: bool,
+    /// Whether the caller wants to know what a file would have, and not the file.
+    pub is_check: bool,
+    /// Whether a file is complete although records are undecoded.
+    pub allows_undecoded: bool,
+}
+
+impl Selection {
+    /// Why the record that was just decoded may be missed or misread. `is_shown` says that the result has the record as
+    /// it is, so that no condition or field depends on its schema.
+    fn undecoded_reason(&self, is_shown: bool) -> Result<Option<String>, ApiError> {
+        let mut reason = None;
+        for notice in self.decoder.take_notices() {
+            let is_harmless = match notice {
+                // A dump would lack the schemas that a replay needs.
+                Notice::RegistryFailure(error) if !is_shown || self.output == Output::Dump => {
+                    let mut error = ApiError::from(error);
+                    error.message.insert_str(0, "Messages cannot be decoded without the schema registry: ");
+                    return Err(error);
+                }
+                Notice::PossibleSchema(_) if self.output == Output::Dump => false,
+                // The other fields are usually right, and a failed file would be of no use.
+                Notice::UnknownFields(_) if self.output.is_file() => !self.is_check,
+                // A whole message names its own problem. A dump keeps the bytes, and is the way to repair such records.
+                _ => is_shown && !self.is_check,
+            };
+            if !is_harmless {
+                reason.get_or_insert_with(|| notice.reason());
+            }
+        }
+        Ok(reason)
+    }
 }
 
 /// A selected message.
@@ -74,8 +105,9 @@ pub struct Scan {
     /// The times of the first and the last of those records.
     pub times: Option<(Times, Times)>,
     pub timeline: Timeline,
-    /// The records of a complete selection that their schemas could not decode, or not with certainty.
-    pub undecoded: u64,
+    /// The offsets of the records that their schemas could not decode, or not with certainty.
+    pub undecoded: Vec<i64>,
+    pub first_undecoded: Option<UndecodedRecord>,
     failure: Option<ApiError>,
 }
 
@@ -94,7 +126,8 @@ impl Scan {
             record_bytes: 0,
             times: None,
             timeline: Timeline::new(None),
-            undecoded: 0,
+            undecoded: Vec::new(),
+            first_undecoded: None,
             failure: None,
         }
     }
@@ -124,6 +157,7 @@ impl Scan {
             if selection.output == Output::Events { RECORD_BYTES_MAX } else { WHOLE_RECORD_BYTES_MAX };
         let mut walk = Walk {
             offsets: self.offsets.clone(),
+            times: selection.times,
             record_bytes_max,
             bytes_max: STEP_BYTES_MAX,
             bytes: 0,
@@ -143,28 +177,26 @@ impl Scan {
     }
 
     fn line(&mut self, found: &Found<'_>, selection: &Selection) -> Result<Option<Vec<u8>>, ApiError> {
-        let Selection { filter, decoder, output, export, is_complete } = selection;
+        let Selection { times, filter, decoder, export, .. } = selection;
         let is_selected = match &found.entry {
-            Entry::Record(record) => filter.selects(&Record::of_batch(self.partition, record), decoder),
+            Entry::Record(_) if !times.contains(found.timestamp) => return Ok(None),
+            Entry::Record(record) => {
+                let record = Record::of_batch(self.partition, record);
+                export.takes(&record, filter.selects(&record, decoder), selection)?
+            }
             _ => true,
         };
-        let line = if is_selected { export.line(self.partition, found, selection)? } else { None };
-        // A whole message names its own problem. Conditions and fields would silently find nothing.
-        let needs_schemas = !filter.selects_all() || !matches!(export, Export::Messages);
-        if *is_complete && needs_schemas {
-            let mut is_undecoded = false;
-            for notice in decoder.take_notices() {
-                match notice {
-                    Notice::RegistryFailure(error) => return Err(error.into()),
-                    Notice::PossibleSchema(_) => is_undecoded = true,
-                    // The other fields are usually right, so only a count mentions it. A failed file would be of no use.
-                    Notice::UnknownFields(_) if output.is_file() => {}
-                    // A dump keeps the bytes, and is the way to repair such records.
-                    _ if is_selected && *output == Output::Dump => {}
-                    _ => is_undecoded = true,
-                }
-            }
-            self.undecoded += u64::from(is_undecoded);
+        let is_dump = matches!(export, Export::Dump(..));
+        let mut reason = selection.undecoded_reason(is_dump && is_selected)?;
+        let mut line = None;
+        if is_selected {
+            line = export.line(self.partition, found, selection)?;
+            reason = reason.or(selection.undecoded_reason(is_dump || matches!(export, Export::Messages))?);
+        }
+        if let Some(reason) = reason {
+            let offset = found.offset;
+            self.undecoded.push(offset);
+            self.first_undecoded.get_or_insert(UndecodedRecord { partition: self.partition, offset, reason });
         }
         Ok(line)
     }

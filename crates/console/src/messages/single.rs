@@ -9,7 +9,7 @@ use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use client::{Header, LATEST, ProducerRecord, boxed};
 use gateway::{Access, ApiError, Body, Params};
-use record_view::{Format, Formats};
+use record_view::{Decoder, Format, Formats};
 use records::{Record, RecordHeader};
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
@@ -34,10 +34,10 @@ pub struct MessagePath {
     offset: String,
 }
 
-struct Address {
-    topic: String,
-    partition: i32,
-    offset: i64,
+pub struct Address {
+    pub topic: String,
+    pub partition: i32,
+    pub offset: i64,
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
@@ -67,7 +67,7 @@ pub struct MessageQuery {
     /// The encoding of text without a schema, such as `gbk`. UTF-8 unless given.
     encoding: String,
     /// Shows decimals, dates and the other logical types of a schema as people write them.
-    readable: bool,
+    pub readable: bool,
     /// Gives the exact bytes of this part as a file.
     #[param(inline)]
     bytes: Option<Part>,
@@ -86,6 +86,32 @@ pub struct Resend {
     check_schemas: bool,
 }
 
+impl MessageQuery {
+    pub async fn decoder(
+        &self,
+        access: &Access,
+        topic: &str,
+        files: SchemaFiles,
+    ) -> Result<Decoder, ApiError> {
+        let encoding = record_view::encoding(&self.encoding).map_err(ApiError::bad_request)?;
+        let formats = Formats { key: self.key_format, value: self.value_format, encoding };
+        let key = Choice {
+            format: self.key_format,
+            subject: &self.key_subject,
+            message: &self.key_message,
+            files: files.key_files,
+        };
+        let value = Choice {
+            format: self.value_format,
+            subject: &self.value_subject,
+            message: &self.value_message,
+            files: files.value_files,
+        };
+        let chosen = chosen_schemas::find(access, key, value).await?;
+        Ok(decoder(access, topic, formats, self.readable).with_chosen_schemas(chosen))
+    }
+}
+
 impl Address {
     fn new(MessagePath { topic, partition, offset }: MessagePath) -> Result<Address, ApiError> {
         match (partition.parse(), offset.parse()) {
@@ -95,7 +121,7 @@ impl Address {
     }
 
     /// Fetches the message, and converts it on a worker thread.
-    async fn load<T: Send + 'static>(
+    pub async fn load<T: Send + 'static>(
         &self,
         access: &Access,
         convert: impl Fn(&Found<'_>) -> Result<T, ApiError> + Send + 'static,
@@ -113,6 +139,7 @@ impl Address {
             let (offsets, mut converted) = (offset..offset + 1, None);
             let mut walk = Walk {
                 offsets,
+                times: Default::default(),
                 record_bytes_max: WHOLE_RECORD_BYTES_MAX,
                 bytes_max: usize::MAX,
                 bytes: 0,
@@ -171,22 +198,7 @@ async fn get(
     let address = Address::new(path)?;
     let Address { ref topic, partition, offset } = address;
     let Some(part) = query.bytes else {
-        let encoding = record_view::encoding(&query.encoding).map_err(ApiError::bad_request)?;
-        let formats = Formats { key: query.key_format, value: query.value_format, encoding };
-        let key = Choice {
-            format: query.key_format,
-            subject: &query.key_subject,
-            message: &query.key_message,
-            files: files.key_files,
-        };
-        let value = Choice {
-            format: query.value_format,
-            subject: &query.value_subject,
-            message: &query.value_message,
-            files: files.value_files,
-        };
-        let chosen = chosen_schemas::find(access, key, value).await?;
-        let decoder = decoder(access, topic, formats, query.readable).with_chosen_schemas(chosen);
+        let decoder = query.decoder(access, topic, files).await?;
         let json = move |found: &Found<'_>| {
             Ok(Json(Message::new(partition, found, &decoder, Extent::WHOLE)).into_response())
         };
@@ -230,7 +242,7 @@ pub async fn resend_message(
     send(&access, topic, partition, vec![copy]).await.map(Json)
 }
 
-fn copy(record: &Record<'_>) -> Result<ProducerRecord, ApiError> {
+pub fn copy(record: &Record<'_>) -> Result<ProducerRecord, ApiError> {
     let header = |header: RecordHeader<'_>| match str::from_utf8(header.key) {
         Ok(name) => Ok(Header { key: name.to_owned(), value: header.value.map(Bytes::copy_from_slice) }),
         Err(_) => Err(ApiError::new(422, "The name of a header is not UTF-8, so it cannot be sent exactly.")),

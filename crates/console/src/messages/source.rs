@@ -2,7 +2,7 @@
 //! fetches without a session or a group, because a reader jumps around and must limit each response.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use client::{Cluster, Error, IsolationLevel, LATEST, TopicMetadata, TopicPartition, list_offsets};
@@ -11,8 +11,8 @@ use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
 use protocol::{ApiKey, ErrorCode, Str};
 use record_view::{MAX_TIMESTAMP, Peak};
-use records::Batch;
 use records::legacy::{FIRST_EPOCH, convert_fetched};
+use records::{Batch, Batches};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::walk::Fetched;
@@ -33,6 +33,8 @@ pub struct Source {
     cluster: Cluster,
     topic: Arc<str>,
     isolation: IsolationLevel,
+    /// The last stable offsets, as last seen, of the partitions that have transactions.
+    stable: Arc<Mutex<Offsets>>,
 }
 
 /// The current metadata of a topic. Asking does not create the topic.
@@ -74,7 +76,12 @@ impl Source {
     pub async fn open(access: &Access, topic: &str, is_committed: bool) -> Result<Source, ApiError> {
         let isolation =
             if is_committed { IsolationLevel::ReadCommitted } else { IsolationLevel::ReadUncommitted };
-        Ok(Source { cluster: access.own_cluster().await?, topic: topic.into(), isolation })
+        Ok(Source {
+            cluster: access.own_cluster().await?,
+            topic: topic.into(),
+            isolation,
+            stable: Arc::default(),
+        })
     }
 
     pub async fn describe(&self) -> Result<Arc<TopicMetadata>, ApiError> {
@@ -119,7 +126,7 @@ impl Source {
 
     /// Fails unless the caller may read the topic. Offsets alone need only the right to describe it.
     pub async fn check_right(&self, partition: i32, offset: i64) -> Result<(), ApiError> {
-        match self.fetch_once(partition, offset, 1, 0).await {
+        match self.fetch_once(self.isolation, partition, offset, 1, 0).await {
             Err(error) if error.code() == Some(ErrorCode::TopicAuthorizationFailed) => {
                 Err(refusal(error, &self.topic, "Read"))
             }
@@ -137,15 +144,43 @@ impl Source {
     ) -> Result<Option<Fetched>, ApiError> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            match self.fetch_once(partition, offset, bytes_max, FETCH_WAIT_MS).await {
+            match self.fetch_with_aborts(partition, offset, bytes_max).await {
                 Ok(fetched) => return Ok(Some(fetched)),
                 Err(error) if error.code() == Some(ErrorCode::OffsetOutOfRange) => return Ok(None),
                 Err(error) => {
                     self.cluster.forget(&self.topic);
+                    self.stable().remove(&partition);
                     self.back_off_or_fail(error, deadline).await?;
                 }
             }
         }
+    }
+
+    fn stable(&self) -> MutexGuard<'_, Offsets> {
+        self.stable.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Brokers name the aborted transactions only to a reader of committed records. So a reader of all records fetches
+    /// as such a reader too, from the first transaction that it meets up to the last stable offset.
+    async fn fetch_with_aborts(
+        &self,
+        partition: i32,
+        offset: i64,
+        bytes_max: usize,
+    ) -> Result<Fetched, Error> {
+        let fetch = |isolation| self.fetch_once(isolation, partition, offset, bytes_max, FETCH_WAIT_MS);
+        let shows_aborted = self.isolation == IsolationLevel::ReadUncommitted;
+        let is_stable = self.stable().get(&partition).is_some_and(|stable| offset < *stable);
+        if shows_aborted && !is_stable {
+            let (fetched, stable) = fetch(IsolationLevel::ReadUncommitted).await?;
+            let has_transactions =
+                Batches::new(&fetched.bytes).map_while(Result::ok).any(|batch| batch.is_transactional());
+            if !has_transactions || offset >= stable {
+                return Ok(Fetched { is_unstable: has_transactions, ..fetched });
+            }
+            self.stable().insert(partition, stable);
+        }
+        Ok(Fetched { shows_aborted, ..fetch(IsolationLevel::ReadCommitted).await?.0 })
     }
 
     async fn back_off_or_fail(&self, error: Error, deadline: Instant) -> Result<(), ApiError> {
@@ -158,13 +193,15 @@ impl Source {
         Ok(())
     }
 
+    /// Also returns the last stable offset.
     async fn fetch_once(
         &self,
+        isolation: IsolationLevel,
         partition: i32,
         offset: i64,
         bytes_max: usize,
         wait_ms: i32,
-    ) -> Result<Fetched, Error> {
+    ) -> Result<(Fetched, i64), Error> {
         let topic_id = self.cluster.topic(&self.topic).await?.id;
         let connection = self.cluster.node(self.cluster.leader(&self.topic, partition).await?).await?;
         let max_bytes = i32::try_from(bytes_max).unwrap_or(i32::MAX);
@@ -178,7 +215,7 @@ impl Source {
             max_wait_ms: wait_ms,
             min_bytes: 1,
             max_bytes,
-            isolation_level: self.isolation as i8,
+            isolation_level: isolation as i8,
             topics: vec![FetchTopic { topic: Str::from(&*self.topic), topic_id, partitions: vec![wanted] }],
             ..Default::default()
         };
@@ -200,7 +237,10 @@ impl Source {
         Error::check(data.error_code, None)?;
         let bytes = convert_fetched(data.records.bytes().unwrap_or_default(), FIRST_EPOCH);
         match Batch::first(&bytes) {
-            Ok(Some(_)) => Ok(Fetched { bytes, aborted: data.aborted_transactions.unwrap_or_default() }),
+            Ok(Some(_)) => {
+                let aborted = data.aborted_transactions.unwrap_or_default();
+                Ok((Fetched { bytes, aborted, ..Fetched::default() }, data.last_stable_offset))
+            }
             Ok(None) => {
                 Err(Error::TimedOut(format!("partition {partition} gives no records at offset {offset}")))
             }

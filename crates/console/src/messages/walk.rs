@@ -6,9 +6,12 @@ use std::ops::{ControlFlow, Range};
 
 use bytes::Bytes;
 use protocol::messages::fetch_response::AbortedTransaction;
+use record_view::TimeRange;
 use records::compression::Decompressor;
 use records::control::ControlType;
-use records::{Batch, Batches, Record};
+use records::{Batch, Batches, Record, TimestampType};
+use serde::Serialize;
+use utoipa::ToSchema;
 
 use super::workers::Caller;
 
@@ -21,8 +24,21 @@ const RECORD_HEAD_BYTES: usize = 21;
 #[derive(Debug, Default)]
 pub struct Fetched {
     pub bytes: Bytes,
-    /// Empty unless the caller has asked for committed records only.
     pub aborted: Vec<AbortedTransaction>,
+    /// Whether aborted records are marked instead of left out.
+    pub shows_aborted: bool,
+    /// Whether the batches lie beyond the last stable offset, where brokers do not tell how transactions have ended.
+    pub is_unstable: bool,
+}
+
+/// Why a consumer of committed records does not get a record.
+#[derive(Clone, Copy, Debug, Serialize, ToSchema)]
+#[serde(rename_all = "snake_case")]
+#[schema(as = MessageTransaction)]
+pub enum Transaction {
+    Aborted,
+    /// The record's transaction or an earlier one is open, so it is unknown whether the record counts.
+    Pending,
 }
 
 /// What the walk has found at an offset.
@@ -54,6 +70,13 @@ pub struct Found<'a> {
     pub offset: i64,
     pub timestamp: i64,
     pub entry: Entry<'a>,
+    pub transaction: Option<Transaction>,
+}
+
+impl<'a> Found<'a> {
+    fn new(batch: &Batch<'a>, offset: i64, timestamp: i64, entry: Entry<'a>) -> Found<'a> {
+        Found { batch: batch.header(), offset, timestamp, entry, transaction: None }
+    }
 }
 
 /// One walk, and how far it has come.
@@ -61,6 +84,8 @@ pub struct Found<'a> {
 pub struct Walk {
     /// The offsets that remain. The walk raises the start.
     pub offsets: Range<i64>,
+    /// A batch without a record of these times is skipped if its header proves that. The visitor checks the others.
+    pub times: TimeRange,
     pub record_bytes_max: usize,
     /// The walk ends after the batch with which `bytes` reaches this number.
     pub bytes_max: usize,
@@ -74,7 +99,7 @@ pub struct Walk {
 pub type Visit<'a> = dyn FnMut(Found<'_>) -> ControlFlow<()> + 'a;
 
 impl Walk {
-    /// Visits the entries in `offsets`. The markers of transactions and aborted records are left out.
+    /// Visits the entries in `offsets`. The markers of transactions are left out.
     pub fn run(&mut self, fetched: &Fetched, visit: &mut Visit<'_>) {
         let mut aborts = Aborts::new(&fetched.aborted);
         for batch in Batches::new(&fetched.bytes).map_while(Result::ok) {
@@ -85,17 +110,23 @@ impl Walk {
                 return;
             }
             let next = batch.next_offset().0.min(self.offsets.end);
+            let is_aborted = aborts.is_aborted(&batch);
+            let is_hidden = batch.is_control() || (is_aborted && !fetched.shows_aborted);
             // Compaction can leave a batch without records, which has nothing to unpack.
-            if aborts.hides(&batch) || batch.record_count() == 0 || next <= self.offsets.start {
+            if is_hidden || batch.record_count() == 0 || next <= self.offsets.start {
                 self.offsets.start = self.offsets.start.max(next);
                 continue;
             }
+            let transaction = match is_aborted {
+                true => Some(Transaction::Aborted),
+                false => (fetched.is_unstable && batch.is_transactional()).then_some(Transaction::Pending),
+            };
+            let visit: &mut Visit<'_> = &mut |found| visit(Found { transaction, ..found });
             let flow = self.batch(&batch, visit).unwrap_or_else(|reason| {
                 let offset = self.offsets.start.max(batch.base_offset().0);
                 self.offsets.start = self.offsets.start.max(next);
-                let (timestamp, entry) = (batch.max_timestamp(), Entry::Damaged(reason));
                 match offset < next {
-                    true => visit(Found { batch: batch.header(), offset, timestamp, entry }),
+                    true => visit(Found::new(&batch, offset, batch.max_timestamp(), Entry::Damaged(reason))),
                     false => ControlFlow::Continue(()),
                 }
             });
@@ -108,6 +139,14 @@ impl Walk {
 
     fn batch(&mut self, batch: &Batch<'_>, visit: &mut Visit<'_>) -> Result<ControlFlow<()>, String> {
         batch.verify_crc().map_err(|error| error.to_string())?;
+        // A header tells the largest timestamp, and the smallest only if the broker has given one to all records.
+        let largest = batch.max_timestamp();
+        let has_one_time = batch.header().timestamp_type() == TimestampType::LogAppendTime;
+        if largest >= 0
+            && (self.times.begins_after(largest) || (has_one_time && !self.times.contains(largest)))
+        {
+            return Ok(ControlFlow::Continue(()));
+        }
         if !batch.is_compressed() {
             self.bytes += batch.bytes().len();
             return self.records(batch, batch.payload(), usize::MAX, visit);
@@ -158,8 +197,7 @@ impl Walk {
                     *to_skip = size - rest.len();
                     let offset =
                         batch.base_offset().0.wrapping_add(offset_delta(rest).ok_or("a record is damaged")?);
-                    let (timestamp, entry) = (batch.max_timestamp(), Entry::TooLarge(size));
-                    self.visit(Found { batch: batch.header(), offset, timestamp, entry }, visit)
+                    self.visit(Found::new(batch, offset, batch.max_timestamp(), Entry::TooLarge(size)), visit)
                 }
                 None => {
                     // Doubling the capacity could take twice the size of a large record.
@@ -187,8 +225,7 @@ impl Walk {
     ) -> Result<ControlFlow<()>, String> {
         for record in batch.records(data).take(count) {
             let record = record.map_err(|error| error.to_string())?;
-            let (offset, timestamp) = (record.offset.0, record.timestamp);
-            let found = Found { batch: batch.header(), offset, timestamp, entry: Entry::Record(record) };
+            let found = Found::new(batch, record.offset.0, record.timestamp, Entry::Record(record));
             if self.visit(found, visit).is_break() {
                 return Ok(ControlFlow::Break(()));
             }
@@ -254,7 +291,8 @@ impl Aborts {
         Aborts { coming: coming.into(), producers: BTreeSet::new() }
     }
 
-    fn hides(&mut self, batch: &Batch<'_>) -> bool {
+    /// Must get each batch, in their order.
+    fn is_aborted(&mut self, batch: &Batch<'_>) -> bool {
         while let Some((_, producer)) = self.coming.pop_front_if(|(first, _)| *first <= batch.last_offset().0)
         {
             self.producers.insert(producer);
@@ -266,6 +304,6 @@ impl Aborts {
         if key.and_then(|key| ControlType::from_key(key).ok()) == Some(ControlType::Abort) {
             self.producers.remove(&batch.producer_id().0);
         }
-        true
+        false
     }
 }

@@ -94,6 +94,12 @@ impl Site {
         (events, end)
     }
 
+    /// The event with the result of a count or a check.
+    fn count(&self, topic: &str, query: &str) -> Value {
+        let text = self.get(&format!("/topics/{topic}/messages?{query}")).text;
+        text.lines().nth_back(1).unwrap().parse().unwrap()
+    }
+
     fn values(&self, topic: &str, query: &str) -> Vec<String> {
         self.read(topic, query).0.iter().map(value).collect()
     }

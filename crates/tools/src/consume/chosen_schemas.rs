@@ -29,10 +29,17 @@ pub fn find(
     let message = parsed.value(&of_message)?;
     let (name, found) = match (parsed.value(&of_file)?, parsed.value(&of_subject)?, registry) {
         (Some(path), ..) => {
-            std::fs::metadata(path)
+            let bytes = std::fs::read(path)
                 .map_err(|error| ToolExit::error(format!("Cannot read {path}: {error}")))?;
-            let text = json_input::file(path).map_err(ToolExit::error)?;
-            (path, ChosenSchema::of_text(&text, message, &mut |import| read_import(path, import)))
+            let found = match ChosenSchema::of_descriptor_set(&bytes, message) {
+                Some(found) => found,
+                None => {
+                    let unreadable = |fault| ToolExit::error(format!("Unable to read file {path}: {fault}"));
+                    let text = text::decode(&bytes).map_err(unreadable)?;
+                    ChosenSchema::of_text(&text, message, &mut |import| read_import(path, import))
+                }
+            };
+            (path, found)
         }
         (_, Some(subject), Some(registry)) => (subject, ChosenSchema::of_subject(registry, subject, message)),
         (_, Some(_), None) => {

@@ -1,7 +1,9 @@
 //! `barnabas consume`: prints, searches or counts the records of topics. Only with `--group` does it commit offsets.
 
 mod chosen_schemas;
+mod counts;
 mod group;
+mod pipe;
 mod printer;
 pub mod reader;
 pub mod topics;
@@ -13,6 +15,7 @@ use client::{EARLIEST, LATEST, TopicPartition};
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
+use record_view::TimeRange;
 
 use crate::interrupted::interrupted;
 use crate::options::{CommandLine, Parsed, flag, integer, long, text};
@@ -41,7 +44,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
             "time",
             "From this local time: 2026-01-31T09:30, 2026-01-31, or 15m for 15 minutes ago.",
         ),
-        text("until", "time", "Stops each partition at its first record from this time on."),
+        text("until", "time", "Only records before this time. It reads to the end, to find late ones."),
         integer("partition", "number", "Only this partition. Can be repeated."),
         long("offset", "number", "From this offset."),
         text("filter", "condition", "Only records whose JSON fields meet this, such as 'amount > 100'."),
@@ -52,7 +55,16 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         text("field", "path", "Only records whose value has this JSON field, such as items.*.id."),
         text("match", "how", "How searches compare: contains (the default, in any case), equals or regex."),
         flag("count", "Prints only the number of records."),
-        text("group-by", "field", "Counts by a JSON field of the value, or by _key, _topic or _partition."),
+        text(
+            "group-by",
+            "field",
+            "Counts by a JSON field of the value, or by _key, _topic or _partition. Can be repeated.",
+        ),
+        text(
+            "bucket",
+            "duration",
+            "Counts by the records' timestamps, in buckets such as 1m or 1d of local time.",
+        ),
         flag("keys", "Prints the key and a tab before each value."),
         flag("headers", "Prints the headers and a tab before each record."),
         flag("raw", "Prints the bytes as they are, without their schemas."),
@@ -69,7 +81,11 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
             "name",
             "The encoding of text without a schema, such as gbk. It is printed as UTF-8.",
         ),
-        text("value-schema", "file", "Decodes values without a schema id with this .avsc or .proto file."),
+        text(
+            "value-schema",
+            "file",
+            "Decodes values without a schema id with this .avsc file, .proto file or descriptor set.",
+        ),
         text("value-subject", "name[:version]", "The same with the schema of this subject."),
         text("value-message", "name", "The Protobuf message of the values, if their schema has several."),
         text("key-schema", "file", "Like --value-schema. Prints keys too."),
@@ -87,6 +103,7 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         "orders --partition 0 --offset 42 --max 1",
         "orders returns --search tea --key-format int64",
         "--pattern 'orders.*' --filter 'amount > 100' --group-by country",
+        "orders --since 1h --bucket 1m --group-by region",
         "orders --group billing --max 100",
         "orders --value-schema shop.proto --value-message Order",
         "orders --format dump > orders.dump.jsonl",
@@ -126,6 +143,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     for name in ["follow", "keys", "headers"] {
         parsed.at_most_one(&["count", name])?;
         parsed.at_most_one(&["group-by", name])?;
+        parsed.at_most_one(&["bucket", name])?;
     }
     let group = group_option(parsed)?;
     let topics = Topics::new(parsed)?;
@@ -157,17 +175,11 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         }
         let registry = services::registry_of_cluster(parsed, &admin).await?;
         printer.view.set_schemas(parsed, registry)?;
-        let mut reader = Reader::new(admin, properties, topics, since, offset);
+        let mut reader = Reader::new(admin, properties, topics, TimeRange { since, until }, offset);
         let starts = reader.offsets(&partitions, since.unwrap_or(EARLIEST)).await?;
-        let ends = reader.offsets(&partitions, until.unwrap_or(LATEST)).await?;
+        let ends = reader.offsets(&partitions, LATEST).await?;
         if let Some(offset) = offset {
-            warn_if_outside(
-                offset,
-                &reader.topics,
-                &partitions,
-                &starts,
-                &reader.offsets(&partitions, LATEST).await?,
-            );
+            warn_if_outside(offset, &reader.topics, &partitions, &starts, &ends);
         }
         // A start beyond the end would send a follower back to the partition's beginning.
         let range = |(start, end): (i64, i64)| start.max(offset.unwrap_or(0).min(end))..end;
@@ -200,7 +212,7 @@ fn group_option(parsed: &Parsed) -> Result<Option<&str>, ToolExit> {
         ),
         (&["partition"], "A group assigns the partitions."),
         (&["until"], "To stop early, use --max."),
-        (&["count", "group-by"], "It would commit records that are not printed."),
+        (&["count", "group-by", "bucket"], "It would commit records that are not printed."),
     ] {
         if let Some(name) = names.iter().find(|name| parsed.has(name)) {
             return Err(ToolExit::error(format!("--group cannot be used with --{name}. {reason}")));
@@ -256,12 +268,20 @@ async fn print(
         reader.end_before_open_transactions(&mut ranges).await?;
     }
     if let Some(count) = last {
-        let newest = reader.newest(&ranges, count, &mut |record| printer.view.selects(record)).await?;
-        if !printer.print(newest)? {
-            return Ok(());
-        }
+        let mut newest = reader.newest(&ranges, count, &mut |record| printer.view.matches(record)).await?;
         for range in ranges.values_mut() {
             range.start = range.start.max(range.end);
+        }
+        // The tombstones of these records lie between and after them, so those offsets are read again.
+        if printer.view.adds_tombstones() {
+            for record in newest.drain(..) {
+                if let Some(range) = ranges.get_mut(&reader::partition_of(&record)) {
+                    range.start = range.start.min(record.offset);
+                }
+            }
+        }
+        if !printer.print(newest)? {
+            return Ok(());
         }
     }
     if follow != Follow::Nothing {

@@ -6,19 +6,20 @@ use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
 use client::ConsumerRecord;
 use record_files::dump;
-use record_view::{Counts, Decoder, Place, Record, unquoted};
+use record_view::{Decoder, Place, Record};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde_json::{Value, json};
 
+use super::counts::Counter;
 use super::view::{Content, View};
 use crate::ToolExit;
 use crate::options::Parsed;
-use crate::output::{self, say};
+use crate::output;
 
 enum Output {
     Records,
     Dump(dump::Writer),
-    Counts(Counts),
+    Counts(Counter),
 }
 
 pub struct Printer {
@@ -35,11 +36,9 @@ pub struct Printer {
 impl Printer {
     pub fn new(parsed: &Parsed, view: View) -> Result<Printer, ToolExit> {
         let format = parsed.value("format")?.unwrap_or("text");
-        let is_count = parsed.has("count") || parsed.has("group-by");
+        let is_count = ["count", "group-by", "bucket"].iter().any(|name| parsed.has(name));
         let output = match format {
-            "text" | "json" if is_count => {
-                Output::Counts(Counts::new(parsed.value("group-by")?).map_err(ToolExit::error)?)
-            }
+            "text" | "json" if is_count => Output::Counts(Counter::new(parsed)?),
             "text" | "json" => Output::Records,
             "dump" if is_count => return Err(ToolExit::error("A count has the formats text and json.")),
             "dump" => Output::Dump(dump::Writer::default()),
@@ -105,8 +104,8 @@ impl Printer {
     pub fn finish(mut self, outcome: Result<(), ToolExit>) -> Result<(), ToolExit> {
         self.view.warn_of_missing_fields();
         self.out.flush().map_err(cannot_write).and(outcome)?;
-        if let Output::Counts(counts) = &self.output {
-            print_counts(counts, self.as_json);
+        if let Output::Counts(counter) = &self.output {
+            counter.print(self.as_json);
         }
         Ok(())
     }
@@ -121,8 +120,8 @@ impl Printer {
                 self.view.report(record, &decoder)?;
                 self.out.write_all(&line).map_err(cannot_write)
             }
-            Output::Counts(counts) => {
-                counts.add(Record::of_consumer(record), &decoder).map_err(ToolExit::error)?;
+            Output::Counts(counter) => {
+                counter.counts.add(Record::of_consumer(record), &decoder).map_err(ToolExit::error)?;
                 self.view.report(record, &decoder)
             }
         }
@@ -206,30 +205,6 @@ fn cannot_write(error: io::Error) -> ToolExit {
         // The reader has seen enough, as with `| head`.
         ErrorKind::BrokenPipe => ToolExit::Code(output::SIGPIPE_EXIT_CODE),
         _ => ToolExit::error(format!("Cannot write to standard output: {error}")),
-    }
-}
-
-fn print_counts(counts: &Counts, as_json: bool) {
-    let Some(groups) = counts.groups() else {
-        let total = json!(counts.total());
-        return say!("{}", if as_json { json!({ "count": total }) } else { total });
-    };
-    if matches!(groups[..], [("null", _)]) {
-        eprintln!("WARN No record has a value in the field of --group-by. Check its spelling and its case.");
-    }
-    if as_json {
-        for (value, count) in groups {
-            say!("{{\"value\":{value},\"count\":{count}}}");
-        }
-        return;
-    }
-    // `output::table` would pad each line to the longest value.
-    let width = counts.total().to_string().len().max("COUNT".len());
-    say!("{:width$}  VALUE", "COUNT");
-    for (value, count) in groups {
-        let text = unquoted(value);
-        let shown = if matches!(text.trim(), "" | "null") { value } else { &text };
-        say!("{count:<width$}  {}", shown.replace(char::is_control, "?"));
     }
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use client::{Consumer, ConsumerOptions, ConsumerRecord, IsolationLevel, LATEST, Properties, TopicPartition};
-use record_view::{MAX_TIMESTAMP, Peak, Timeline, Turns};
+use record_view::{MAX_TIMESTAMP, Peak, TimeRange, Timeline, Turns};
 
 use super::topics::Topics;
 use crate::admin::Admin;
@@ -33,8 +33,7 @@ pub struct Reader {
     admin: Admin,
     pub properties: Properties,
     pub topics: Topics,
-    /// Producers set timestamps, so an older record can follow the first one from this time.
-    since: Option<i64>,
+    times: TimeRange,
     /// A follower skips the records before this offset, which may be beyond the end.
     first_offset: i64,
 }
@@ -44,7 +43,7 @@ impl Reader {
         admin: Admin,
         mut properties: Properties,
         topics: Topics,
-        since: Option<i64>,
+        times: TimeRange,
         offset: Option<i64>,
     ) -> Reader {
         // A profile's group belongs to an application, whose offsets must not move.
@@ -53,7 +52,7 @@ impl Reader {
         // A follower would bring a deleted topic back.
         properties.insert("allow.auto.create.topics".to_owned(), "false".to_owned());
         properties.entry("isolation.level".to_owned()).or_insert_with(|| "read_committed".to_owned());
-        Reader { admin, properties, topics, since, first_offset: offset.unwrap_or(0) }
+        Reader { admin, properties, topics, times, first_offset: offset.unwrap_or(0) }
     }
 
     /// The first offset of each partition from this time on, or else its end.
@@ -163,7 +162,7 @@ impl Reader {
             records.retain(|record| {
                 ranges.get(&partition_of(record)).is_some_and(|range| range.contains(&record.offset))
                     && record.offset >= self.first_offset
-                    && self.since.is_none_or(|since| record.timestamp >= since)
+                    && self.times.contains(record.timestamp)
             });
             if !take(records)? {
                 break;

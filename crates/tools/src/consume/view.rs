@@ -8,7 +8,7 @@ use std::sync::Arc;
 use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
 use client::ConsumerRecord;
 use record_view::{
-    ChosenSchemas, Conditions, Decoder, Filter, Format, Formats, Notice, Place, Record, Schemas,
+    ChosenSchemas, Conditions, Decoder, DumpedKeys, Filter, Format, Formats, Notice, Place, Record, Schemas,
 };
 use serde::de::DeserializeOwned;
 
@@ -50,14 +50,19 @@ pub struct View {
     schemas: Arc<Schemas>,
     chosen_schemas: ChosenSchemas,
     pending_registry: Option<PendingRegistry>,
+    /// Whether the cluster may have a registry that cannot be used.
+    has_lost_registry: bool,
     /// What a user is told if a record names a schema and there is no registry.
     registry_advice: String,
     /// Whether records that are not decoded make the result wrong.
     needs_fields: bool,
     /// Whether the records that are passed get committed, so that a second run cannot correct the result.
     commits: bool,
-    /// Whether this is a dump that can select a record without the tombstone of its key.
-    may_revive_keys: bool,
+    is_dump: bool,
+    /// Whether any record has been decoded. Only then does a missing field point to a misspelling.
+    has_decoded: bool,
+    /// Set for a dump whose filter can select a record without the tombstone of its key.
+    dumped_keys: Option<DumpedKeys>,
     decoders: BTreeMap<Arc<str>, Rc<Decoder>>,
     warnings: BTreeSet<&'static str>,
 }
@@ -85,12 +90,13 @@ impl View {
         let filter = Filter::new(&conditions).map_err(ToolExit::error)?;
         warn_of_unused(parsed, &filter);
         let is_dump = parsed.values("format") == ["dump"];
-        let beyond_key = ["search", "search-value", "search-header", "field", "filter"];
         Ok(View {
             topics,
             needs_fields: !filter.selects_all() || parsed.has("group-by") || is_dump,
             commits: parsed.has("group"),
-            may_revive_keys: is_dump && beyond_key.iter().any(|name| parsed.has(name)),
+            is_dump,
+            has_decoded: false,
+            dumped_keys: (is_dump && filter.can_miss_tombstones()).then(DumpedKeys::default),
             filter,
             formats: Formats {
                 key: choice(parsed, "key-format", Format::NAMES)?,
@@ -103,6 +109,7 @@ impl View {
             schemas: Schemas::new(None, !parsed.has("raw")),
             chosen_schemas: ChosenSchemas::default(),
             pending_registry: None,
+            has_lost_registry: false,
             registry_advice:
                 "To decode it, give --schema-registry-url, or --value-schema FILE if it has no schema id. To take \
                  the bytes as they are, add --raw."
@@ -137,6 +144,7 @@ impl View {
         self.decoders.clear();
         if let Err(error) = &registry {
             self.registry_advice = error.clone().into_message();
+            self.has_lost_registry = true;
         }
         self.schemas = Schemas::exhaustive(registry.unwrap_or_default(), !self.is_raw);
     }
@@ -149,7 +157,20 @@ impl View {
         Rc::clone(self.decoders.entry(Arc::clone(topic)).or_insert_with(new))
     }
 
+    pub fn adds_tombstones(&self) -> bool {
+        self.dumped_keys.is_some()
+    }
+
+    /// Whether the output gets the record. The records of a partition must come in their order.
     pub fn selects(&mut self, record: &ConsumerRecord) -> Result<bool, ToolExit> {
+        let is_match = self.matches(record)?;
+        Ok(match &mut self.dumped_keys {
+            Some(keys) => keys.keeps(&record.topic, &Record::of_consumer(record), is_match),
+            None => is_match,
+        })
+    }
+
+    pub fn matches(&mut self, record: &ConsumerRecord) -> Result<bool, ToolExit> {
         self.find_registry_if_needed(record);
         if self.filter.selects_all() {
             return Ok(true);
@@ -158,14 +179,13 @@ impl View {
         let is_selected = self.filter.selects(&Record::of_consumer(record), &decoder);
         self.filter.check().map_err(ToolExit::error)?;
         self.report(record, &decoder)?;
-        if self.may_revive_keys && !is_selected && record.key.is_some() && record.value.is_none() {
-            let detail = "If the dump has older records of deleted keys, a replay brings these keys back.";
-            self.warn("is a tombstone that the filter leaves out", record, detail);
-        }
         Ok(is_selected)
     }
 
     pub fn warn_of_missing_fields(&self) {
+        if !self.has_decoded && !self.is_raw {
+            return;
+        }
         for field in self.filter.missing_fields() {
             let advice = match field.as_str() {
                 "_topic" | "_partition" => "Only --group-by knows it. Name the topics, or use --partition.",
@@ -241,6 +261,10 @@ impl View {
                 tool_exit::note_failure();
             }
             match notice {
+                // The next records would fail too, so a result that needs the fields would be of no use.
+                Notice::NoRegistry if self.has_lost_registry && self.needs_fields => {
+                    return Err(self.without_registry(record, &self.registry_advice));
+                }
                 Notice::NoRegistry => {
                     self.warn("seems to have a schema", record, &self.registry_advice.clone());
                 }
@@ -251,7 +275,9 @@ impl View {
                     self.fail("does not fit its schema, and is taken as it is", record, &reason)
                 }
                 Notice::UnknownFields(doubt) => self.warn("is not decoded in full", record, &doubt),
-                Notice::RegistryFailure(error) => return Err(error.into()),
+                Notice::RegistryFailure(error) => {
+                    return Err(self.without_registry(record, &ToolExit::from(error).into_message()));
+                }
                 Notice::PossibleSchema(doubt) => {
                     self.warn("is taken as it is without --key-format or --value-format", record, &doubt)
                 }
@@ -260,10 +286,23 @@ impl View {
                 }
             }
         }
+        self.has_decoded |= !is_result_wrong;
         if is_result_wrong && self.commits {
             return Err(ToolExit::error("The group stays before this record, because it is not decoded."));
         }
         Ok(())
+    }
+
+    fn without_registry(&self, record: &ConsumerRecord, reason: &str) -> ToolExit {
+        let partition = self.topics.label(&partition_of(record));
+        let (result, remedy) = match self.is_dump {
+            true => ("dump", "For a dump of the bytes without their schemas, add --raw."),
+            false => ("output", "To take the bytes as they are, add --raw."),
+        };
+        ToolExit::error(format!(
+            "The {result} is incomplete: offset {} of partition {partition} needs the schema registry. {remedy}\n{reason}",
+            record.offset
+        ))
     }
 
     /// Warns and goes on, but the exit code will be 1.
@@ -307,7 +346,7 @@ fn warn_of_unused(parsed: &Parsed, filter: &Filter) {
         }
     }
     for name in chosen_schemas::OPTIONS.into_iter().chain(["key-format", "value-format", "encoding"]) {
-        if parsed.has(name) && parsed.has("count") {
+        if parsed.has(name) && (parsed.has("count") || parsed.has("bucket")) {
             note!("WARN The option --{name} has no effect on a count of all records.");
         }
     }

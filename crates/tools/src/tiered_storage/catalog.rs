@@ -123,7 +123,7 @@ impl CatalogReader {
                 admin.clone(),
                 properties,
                 Topics::Named(vec![METADATA_TOPIC.to_owned()]),
-                None,
+                Default::default(),
                 None,
             ),
             topic: topic.map(String::from),

@@ -32,7 +32,6 @@ fn topics_are_searched_and_counted_together() {
         "barnabas produce ba1 --key= --tombstone; barnabas consume ba1 --group-by _key",
         "1      \"\"",
     );
-    run(&user, 0, "barnabas consume ba1 --format dump --search tea", "is a tombstone");
     run(&user, 0, r"printf '\0\0\0\0\1x' | barnabas produce ba1 --raw", "");
     run(&user, 1, "barnabas consume ba1 --format dump", "add --raw");
     run(&user, 1, "barnabas consume a1 --value-format int64", "does not have the chosen format");
@@ -112,6 +111,34 @@ fn a_replayed_record_hides_no_partition_from_the_last_ones() {
 }
 
 #[test]
+fn times_are_checked_and_counted_and_a_filtered_dump_keeps_its_tombstones() {
+    let user = User::new();
+    let (node, _) = node_with_profile(&user, "");
+    run(&user, 0, "barnabas topics create t --partitions 1 --config retention.ms=-1", "");
+    let line = r#"'{"barnabas_dump":1,"timestamp":%s000,"key":"%s","value":%s}\n'"#;
+    let records = r#"61 a '"tea"' 999 b '"milk"' 5 c '"tea"' 62 b null 121 a null"#;
+    run(&user, 0, &format!("printf {line} {records} | barnabas produce t"), "");
+    let offsets = r#"| grep -o '"offset":[0-9]*' | cut -d: -f2 | xargs"#;
+    for (flags, expected) in [
+        ("--since 1970-01-01T00:01Z --until 1970-01-01T00:03Z --count", "3\n"),
+        ("--until 1970-01-01T00:01Z --last 5", "tea\n"),
+        (
+            "--search-key a --bucket 1m --json",
+            "{\"timestamp\":60000,\"count\":1}\n{\"timestamp\":120000,\"count\":1}\n",
+        ),
+        (
+            "--search-key b --bucket 1h --group-by _key --group-by _partition",
+            "COUNT  TIME                       _key  _partition\n2      1970-01-01T00:00:00+00:00  b     0\n",
+        ),
+        (&format!("--search tea --format dump {offsets}"), "0 2 4\n"),
+        (&format!("--search milk --last 1 --format dump {offsets}"), "1 3\n"),
+    ] {
+        assert_eq!(run(&user, 0, &format!("TZ=UTC0 barnabas consume t {flags}"), ""), expected, "{flags}");
+    }
+    node.stop();
+}
+
+#[test]
 fn a_file_decodes_records_without_a_schema_id() {
     let user = User::new();
     let (node, _) = node_with_profile(&user, "");
@@ -139,6 +166,7 @@ fn a_group_commits_only_what_is_printed_or_filtered_out() {
     let (node, _) = node_with_profile(&user, settings);
     run(&user, 0, "barnabas topics create t --partitions 1; seq 9 | barnabas produce t", "");
     let consume = |flags: &str| run(&user, 0, &format!("barnabas consume t --group g {flags}"), "");
+    run(&user, 0, "barnabas consume t --group g | head -1", "the group gets them again");
     assert_eq!(consume("--max 2"), "1\n2\n");
     run(&user, 1, "barnabas consume t --group g > /dev/full", "");
     assert_eq!(consume("--search 5 --max 1"), "5\n");

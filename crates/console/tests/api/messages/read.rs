@@ -101,6 +101,31 @@ fn an_end_time_limits_both_directions() {
 }
 
 #[test]
+fn a_time_range_has_exactly_the_records_of_its_times() {
+    let site = Site::start();
+    site.create("t", 1);
+    let start = 1_700_000_000_000;
+    let timed = |n: i64| ProducerRecord { timestamp: Some(start + n), ..record("t", 0, n.to_string()) };
+    for batch in [&[-5, 1][..], &[-30], &[480, 2], &[60, 70], &[3]] {
+        site.produce(Codec::Lz4, batch.iter().copied().map(timed));
+    }
+    let range = format!("time={start}&until={}", start + 60);
+    assert_eq!(all_pages(&site, "t", &format!("{range}&limit=2")), ["1", "2", "3"]);
+    assert_eq!(all_pages(&site, "t", &format!("until={}&limit=2", start + 3)), ["2", "-30", "1", "-5"]);
+    assert_eq!(site.count("t", &format!("format=count&{range}"))["count"], 3);
+    assert_eq!(site.get(&format!("/topics/t/messages?format=dump&{range}")).text.lines().count(), 3);
+}
+
+#[test]
+fn a_list_outlines_the_fields_beyond_the_cut() {
+    let site = Site::start();
+    site.create("t", 1);
+    site.produce(Codec::None, [record("t", 0, format!(r#"{{"a":"{}","b":7}}"#, "x".repeat(5000)))]);
+    let outline = &site.read("t", "outline=true").0[0]["outline"]["text"];
+    assert!(outline.as_str().unwrap().ends_with(r#"x…","b":7}"#), "{outline}");
+}
+
+#[test]
 fn a_list_shows_the_match_also_beyond_the_cut() {
     let site = Site::start();
     site.create("t", 1);
@@ -232,6 +257,7 @@ fn transactions_are_respected_and_internal_records_are_decoded() {
             let mut transaction = producer.begin().await.unwrap();
             transaction.send(record("t", 0, value)).await.unwrap().wait().await.unwrap();
             assert!(dump_name().contains("t.before-open-transaction.dump"));
+            assert_eq!(site.read("t", "limit=1").0[0]["transaction"], "pending");
             if is_committed {
                 transaction.commit().await.unwrap()
             } else {
@@ -255,6 +281,14 @@ fn transactions_are_respected_and_internal_records_are_decoded() {
     wait_until(|| site.values("t", "committed=true") == ["last", "kept"]);
     assert_eq!(site.values("t", "committed=true&from=beginning"), ["kept", "last"]);
     assert!(dump_name().contains("t.dump") && dump().text.lines().count() == 2);
+    let marks: Vec<_> =
+        site.read("t", "").0.iter().map(|message| message["transaction"].to_string()).collect();
+    assert_eq!(marks, ["null", r#""aborted""#, "null"]);
+    assert_eq!(site.get("/topics/t/partitions/0/messages/2").json["transaction"], "aborted");
+    assert_eq!(site.count("t", "format=count")["count"], 2);
+    for format in ["csv", "ndjson"] {
+        assert!(!site.get(&format!("/topics/t/messages?format={format}")).text.contains("aborted"));
+    }
     refused(&site.get("/topics/t/partitions/0/messages/1"), 404, "no message");
 
     let json = |part: &Value| serde_json::from_str::<Value>(part["text"].as_str().unwrap()).unwrap();

@@ -125,6 +125,8 @@ fn messages_are_encoded_decoded_and_searched_and_stay_visible_without_the_regist
     );
     let count = site.get("/topics/t/messages?format=count&filter=cents").text;
     assert!(count.contains("in time") && !count.contains(r#""count""#), "{count}");
+    let search = site.get("/topics/t/messages?filter=cents").text;
+    assert!(search.contains("without the schema registry") && !search.contains(r#""end""#), "{search}");
 }
 
 #[test]
