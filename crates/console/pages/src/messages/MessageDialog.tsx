@@ -63,6 +63,7 @@ export function MessageDialog({ topic, query, message: first, reader, mayProduce
   return (
     <Dialog title={t.messageAt(message.partition, message.offset)} isWide>
       {reader && <Steps reader={reader} message={message} onChange={setMessage} />}
+      {message.transaction && <Notice tone="warn">{t.transactionHints[message.transaction]}</Notice>}
       <Facts
         facts={[
           [message.is_append_time ? t.appendTime : t.createTime, formatTime(message.timestamp, { withMs: true })],

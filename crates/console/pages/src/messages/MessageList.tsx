@@ -25,6 +25,7 @@ import {
   visibleText,
 } from "../kit";
 import { isSearch, type Message, type MessageProps, matchIn, placeOf, wholeMessage } from "./api";
+import { DoubtNotices } from "./counting";
 import { cellText, fieldsOf, labelOf } from "./fields";
 import { linkTo, MessageDialog } from "./MessageDialog";
 import { KeyPreview, Marked, PREVIEW_LENGTH, ValuePreview } from "./Preview";
@@ -36,29 +37,31 @@ interface Props {
   reader: Reader;
   /** The JSON fields that get a column. */
   fields?: string[];
+  /** Stands before the menu. */
+  extraColumn?: Column<Message>;
   mayProduce?: boolean;
   /** Stands in place of the messages of a topic that has none. */
   empty?: ComponentChildren;
 }
 
-export function MessageList({ reader, fields = [], mayProduce, empty }: Props) {
-  const { messages, start, error } = reader;
-  const table = useMemo(
-    () => <Table rows={messages} rowKey={placeOf} columns={columns(reader, fields, mayProduce)} />,
-    [messages, reader, fields.join(), mayProduce],
+export function MessageList({ reader, fields = [], extraColumn, mayProduce, empty }: Props) {
+  const { start, error } = reader;
+  const messages = useMemo(
+    () => [...new Map([...reader.messages, ...reader.early].map((message) => [placeOf(message), message])).values()],
+    [reader.messages, reader.early],
   );
+  const table = useMemo(() => {
+    const all = columns(reader, fields, mayProduce);
+    return <Table rows={messages} rowKey={placeOf} columns={extraColumn ? all.toSpliced(-1, 0, extraColumn) : all} />;
+  }, [messages, reader, fields.join(), extraColumn, mayProduce]);
   return (
-    <div class="stack messages" aria-busy={reader.isRunning && !reader.isLive}>
+    <div class="stack messages message-list" aria-busy={reader.isRunning && !reader.isLive}>
       {error !== undefined && <ErrorNotice error={error} onRetry={() => reader.run()} />}
       {start && start.unavailable.length > 0 && (
         <Notice tone="warn">{t.unavailable(formatRanges(start.unavailable))}</Notice>
       )}
       {start && (reader.isLive ? <LiveStatus reader={reader} /> : <SearchStatus reader={reader} />)}
-      {reader.progress.missing_fields?.map((name) => (
-        <Notice key={name} tone="warn">
-          {t.missingField(visibleText(name))}
-        </Notice>
-      ))}
+      <DoubtNotices {...reader.progress} ends_before_open_transaction={start?.ends_before_open_transaction} />
       {messages.length > 0 ? table : error === undefined && <NoMessages reader={reader} empty={empty} />}
       {reader.hasMore && !reader.isStopped && (
         <div class="row">
@@ -71,6 +74,8 @@ export function MessageList({ reader, fields = [], mayProduce, empty }: Props) {
 
 function NoMessages({ reader, empty }: { reader: Reader; empty?: ComponentChildren }) {
   if (!reader.start || (reader.isRunning && !reader.isLive)) return <Spinner />;
+  // The status and the notices say what is known.
+  if (!reader.isLive && !reader.isComplete) return null;
   const isWholeTopic =
     ["end", "beginning"].includes(reader.query.from ?? "") && !reader.query.partitions && !reader.query.until;
   const title = reader.isLive ? t.waiting : isSearch(reader.query) ? common.noMatch : t.noneHere;
@@ -99,13 +104,15 @@ function LiveStatus({ reader }: { reader: Reader }) {
 
 function SearchStatus({ reader }: { reader: Reader }) {
   const { progress, isRunning, isStopped } = reader;
-  if (!isSearch(reader.query) && !isStopped) return null;
+  if (!isSearch(reader.query) && !reader.query.until && !isStopped) return null;
   const count = reader.messages.length + reader.dropped;
   return (
     <div class="toolbar search-status">
       <span class="muted">
         {t.searched(formatNumber(count), formatNumber(progress.records), formatBytes(progress.bytes))}
-        {progress.remaining === 0 ? t.complete : t.remaining(formatNumber(progress.remaining))}
+        {reader.isComplete && t.complete}
+        {progress.remaining > 0 && t.remaining(formatNumber(progress.remaining))}
+        {reader.early.length > 0 && ` ${t.mayBeLate}`}
       </span>
       {progress.remaining > 0 && (
         <Progress fraction={1 - progress.remaining / (reader.start?.remaining ?? 0)} label={t.progress} />
@@ -127,7 +134,7 @@ async function copyValue(props: MessageProps) {
 function FieldCell({ message, name }: { message: Message; name: string }) {
   const json = fieldsOf(message).get(name);
   if (!json)
-    return message.value?.is_cut ? (
+    return (message.outline ?? message.value)?.is_cut ? (
       <span class="muted" title={t.maybeCut}>
         …
       </span>

@@ -1,13 +1,12 @@
 // The tab Messages: where to read, what to search for, and the list. The address holds all of it.
 
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import {
   Button,
   Checkbox,
   common,
   Dialog,
   Empty,
-  formatRanges,
   LinkButton,
   Menu,
   NumberInput,
@@ -16,13 +15,13 @@ import {
   setQuery,
   showDialog,
   type TopicTabProps,
-  toast,
   ui,
   useAddress,
   visibleText,
 } from "../kit";
-import { allMatches, CONDITIONS, DECODING, isSearch, messagesUrl, type ReadQuery, save } from "./api";
+import { allMatches, CONDITIONS, DECODING, type ReadQuery } from "./api";
 import { CountDialog } from "./CountDialog";
+import { DownloadDialog } from "./DownloadDialog";
 import { FormatsDialog } from "./FormatsDialog";
 import { labelOf, offeredFields } from "./fields";
 import { MessageList } from "./MessageList";
@@ -35,13 +34,13 @@ const FORMATS = [...DECODING, "committed"];
 const PARAMETERS = ["from", "offset", "time", "until", "partitions", "match", ...CONDITIONS, ...FORMATS];
 const HOUR_MS = 3_600_000;
 
-export function MessagesTab({ topic, isCopy, operations }: TopicTabProps) {
+export function MessagesTab({ topic, isCopy, operations, partitionCount, changes }: TopicTabProps) {
   const mayProduce = !isCopy && operations.includes("write");
   const address = useAddress().searchParams;
   const query: ReadQuery = Object.fromEntries(PARAMETERS.map((name) => [name, address.get(name) || undefined]));
   query.from ??= query.offset ? "offset" : query.time ? "time" : "end";
   const [round, setRound] = useState(0);
-  const reader = useReader(topic, query, round);
+  const reader = useReader(topic, query, round + changes);
   const fields = address.get("columns")?.split("\n") ?? [];
   const readAgain = () => setRound((round) => round + 1);
   const withCount = (title: string, count: number) => (count > 0 ? `${title} (${count})` : title);
@@ -50,17 +49,22 @@ export function MessagesTab({ topic, isCopy, operations }: TopicTabProps) {
       {t.sendFirst}
     </LinkButton>
   );
-  const downloads = Object.entries(t.downloads).map(([format, title]) => ({
-    title,
-    onSelect: () => download(reader, format, format === "dump" ? [] : fields),
-  }));
-  const offered = offeredFields(reader.messages);
-  const count = () =>
-    showDialog(<CountDialog topic={topic} query={query} fields={[...new Set([...fields, ...offered])]} />);
+  const applyTyped = useRef((): ReadQuery => ({}));
+  const download = (format: string) => {
+    const columns = format === "dump" ? "" : fields.join("\n");
+    showDialog(
+      <DownloadDialog topic={topic} query={allMatches({ ...query, ...applyTyped.current(), format, columns })} />,
+    );
+  };
+  const downloads = Object.entries(t.downloads).map(([format, title]) => ({ title, onSelect: () => download(format) }));
+  const count = () => {
+    const offered = [...new Set([...fields, ...offeredFields(reader.messages)])];
+    showDialog(<CountDialog topic={topic} query={{ ...query, ...applyTyped.current() }} fields={offered} />);
+  };
   return (
     <div class="stack">
       <div class="toolbar message-tools">
-        <SearchBar query={query} />
+        <SearchBar query={query} applyTyped={applyTyped} />
         <div class="row">
           <Button
             kind="quiet"
@@ -80,7 +84,7 @@ export function MessagesTab({ topic, isCopy, operations }: TopicTabProps) {
       </div>
       <div class="toolbar">
         <Position query={query} />
-        <Partitions chosen={query.partitions ?? ""} count={reader.start?.partition_count} />
+        <Partitions chosen={query.partitions ?? ""} count={partitionCount} />
       </div>
       <MessageList
         reader={reader}
@@ -94,17 +98,6 @@ export function MessagesTab({ topic, isCopy, operations }: TopicTabProps) {
       />
     </div>
   );
-}
-
-function download({ topic, query, start, messages }: Reader, format: string, fields: string[]) {
-  // The server would refuse too, but a browser does not show the reason.
-  if (start?.unavailable.length) return toast(t.unavailable(formatRanges(start.unavailable)), "bad");
-  const contents = messages.flatMap(({ key, value }) => [key, value]);
-  const needsSchemas = format === "dump" || fields.length > 0 || isSearch(query);
-  if (needsSchemas && contents.some((part) => (part?.doubt && !part.schema?.is_chosen) || part?.schema?.problem))
-    toast(t.downloadMayFail, "bad");
-  if (format === "dump" && isSearch({ ...query, key: undefined })) toast(t.dumpLacksTombstones, "bad");
-  save(messagesUrl(topic), topic, allMatches({ ...query, format, columns: fields.join("\n") }));
 }
 
 /** The address has one name in each line, because a name can have any other character. */
@@ -155,9 +148,7 @@ function Position({ query }: { query: ReadQuery }) {
       )}
       {query.until ? (
         <div class="row end-time">
-          <span class="muted" title={t.untilHint}>
-            {t.until}
-          </span>
+          <span class="muted">{t.until}</span>
           <TimeInput label={t.endTime} ms={Number(query.until)} onChange={(until) => setQuery({ until })} />
           <Button kind="quiet" icon="close" label={t.removeEndTime} onClick={() => setQuery({ until: null })} />
         </div>
@@ -182,10 +173,8 @@ function OffsetInput({ offset }: { offset: number }) {
   return <NumberInput aria-label={common.offset} min={0} value={isEmpty ? null : offset} onChange={change} />;
 }
 
-function Partitions({ chosen, count }: { chosen: string; count?: number }) {
-  const [known, setKnown] = useState(0);
-  if (count !== undefined && count !== known) setKnown(count);
-  const numbers = new Set([...Array.from({ length: known }, (_, index) => String(index)), chosen].filter(Boolean));
+function Partitions({ chosen, count }: { chosen: string; count: number }) {
+  const numbers = new Set([...Array.from({ length: count }, (_, index) => String(index)), chosen].filter(Boolean));
   const options = [...numbers].map((number) => [number, `${common.partition} ${number}`] as const);
   return (
     <Select

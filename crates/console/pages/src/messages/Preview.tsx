@@ -104,6 +104,11 @@ export function ValuePreview({ message }: { message: Message }) {
   const inHeader = matchIn(message, "header");
   return (
     <span class="preview value-preview">
+      {message.transaction && (
+        <Badge tone="warn" title={t.transactionHints[message.transaction]}>
+          {t.transactions[message.transaction]}
+        </Badge>
+      )}
       {inHeader && (
         <span class="preview header-match" title={t.header}>
           <Around match={inHeader} />

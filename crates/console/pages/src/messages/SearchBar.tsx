@@ -9,7 +9,8 @@ import { t } from "./texts";
 const PAUSE_MS = 250;
 const COMPARISON = /^[\p{L}_][\p{L}\p{N}_.[\]]* (?:[=!<>]=|[<>]) \S/u;
 
-export function SearchBar({ query }: { query: ReadQuery }) {
+/** `applyTyped` gets a function that applies what is typed, also without Enter, and gives these conditions. */
+export function SearchBar({ query, applyTyped }: { query: ReadQuery; applyTyped: { current: () => ReadQuery } }) {
   const helpId = useId();
   const applied = searchText(query);
   // What the user types keeps its spelling, until something else changes the address.
@@ -23,7 +24,9 @@ export function SearchBar({ query }: { query: ReadQuery }) {
     const conditions = parseSearch(text);
     setTyped({ text, applied: searchText(conditions) });
     setQuery(conditions);
+    return conditions;
   };
+  applyTyped.current = () => (isPending ? apply(text) : {});
   // An ordinary effect ends too late: its timer would put the search into the address of the next page.
   useLayoutEffect(() => {
     if (!isPending || needsEnter) return;

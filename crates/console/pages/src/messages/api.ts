@@ -53,6 +53,9 @@ export interface Message {
   is_transactional: boolean;
   problem?: string;
   matches?: Excerpt[];
+  transaction?: "aborted" | "pending";
+  /** The value with all its fields, if the value is cut. Each long field is a string with its start. */
+  outline?: { text: string; is_cut: boolean };
 }
 
 /** The first match of a search in a part of a message, with the text around it. */
@@ -75,13 +78,21 @@ export function matchIn({ matches }: Message, part: Excerpt["part"]): Excerpt | 
   return matches?.find((match) => match.part === part);
 }
 
-export interface Progress {
+/** Why a result may be wrong. */
+export interface Doubts {
+  undecoded?: number;
+  first_undecoded?: { partition: number; offset: number; reason: string };
+  missing_fields?: string[];
+  ends_before_open_transaction?: boolean;
+}
+
+export interface Progress extends Doubts {
+  undecoded: number;
   cursor: string;
   records: number;
   bytes: number;
   remaining: number;
   skipped: number;
-  missing_fields?: string[];
 }
 
 export interface Start extends Progress {
@@ -89,16 +100,20 @@ export interface Start extends Progress {
   unavailable: number[];
 }
 
-export interface Count {
+export interface Count extends Doubts {
   count: number;
-  /** A value is JSON. */
-  groups: { value: string; count: number }[];
-  undecoded: number;
-  missing_fields: string[];
+  groups: Group[];
+}
+
+export interface Group {
+  timestamp?: number;
+  /** JSON: an array for several fields. */
+  value?: string;
+  count: number;
 }
 
 export type ReadEvent =
-  | ({ type: "count" } & Count)
+  | ({ type: "count" | "partial_count" } & Count)
   | ({ type: "start" } & Start)
   | ({ type: "message" } & Message)
   | ({ type: "progress" | "end" } & Progress)
@@ -187,9 +202,9 @@ export function messageUrl(topic: string, { partition, offset }: Pick<Message, "
 }
 
 /** The newest few messages of a topic. */
-export async function sampleOf(topic: string, signal: AbortSignal): Promise<Message[]> {
+export async function sampleOf(topic: string, signal: AbortSignal, query: ReadQuery = {}): Promise<Message[]> {
   const messages: Message[] = [];
-  await readEvents(topic, { limit: "20" }, signal, (events) =>
+  await readEvents(topic, { ...query, limit: "20" }, signal, (events) =>
     messages.push(...events.filter((event) => event.type === "message")),
   );
   return messages;

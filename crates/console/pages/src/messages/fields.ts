@@ -5,7 +5,7 @@ import { type Json, parseJson } from "./json";
 
 const FORMATS = ["json", "avro", "protobuf", "json_schema", "msgpack", "internal"];
 const DEPTH_MAX = 3;
-const OFFERED_MAX = 60;
+const OFFERED_MAX = 2000;
 const parsed = new WeakMap<Message, Map<string, Json>>();
 
 function nameOf(parent: string, name: string): string {
@@ -29,24 +29,12 @@ function collect(json: Json, path: string, depth: number, fields: Map<string, Js
   } else if (path !== "") fields.set(path, json);
 }
 
-/** A list has only the start of a long value. Its members up to the last whole one are still of use. */
-function closed(start: string): string {
-  const open: string[] = [];
-  let whole = "";
-  for (const { 0: token, index } of start.matchAll(/"(?:[^"\\]|\\.)*"?|[[\]{},]/g)) {
-    if (token === "{" || token === "[") open.unshift(token === "{" ? "}" : "]");
-    else if (token === "}" || token === "]") open.shift();
-    else if (token === "," && !open.includes("]")) whole = start.slice(0, index) + open.join("");
-  }
-  return whole;
-}
-
 export function fieldsOf(message: Message): Map<string, Json> {
   const known = parsed.get(message);
   if (known) return known;
   const fields = new Map<string, Json>();
   const { value } = message;
-  const json = value && FORMATS.includes(value.format) && parseJson(value.is_cut ? closed(value.text) : value.text);
+  const json = value && FORMATS.includes(value.format) && parseJson(message.outline?.text ?? value.text);
   if (json) collect(json, "", 0, fields);
   parsed.set(message, fields);
   return fields;

@@ -93,7 +93,9 @@ async function decodeByFile(cluster, user) {
   await user.see("does not fit", user.row("b"));
   await user.look("topic-by-file");
   await user.press("Download");
-  assert.match(await user.download(() => user.press("All matches as CSV")), /""id"":7/);
+  await user.press("All matches as CSV");
+  await user.see("1 message could not be decoded", user.dialog);
+  assert.match(await user.download(() => user.press("Download anyway")), /""id"":7/);
   await user.press("Count");
   await user.dialog.getByLabel("Group by").selectOption("to.name");
   await user.dialog.getByRole("row", { name: "K 1" }).waitFor();
@@ -132,7 +134,6 @@ export default async function ({ cluster, visit }) {
   await user.dialog.getByLabel("Group by").selectOption("item.name");
   await user.dialog.getByRole("row", { name: "cup 299" }).waitFor();
   await user.look("topic-count");
-  await user.see(/includes any open and aborted transactions/, user.dialog);
   await user.press("Close");
   await user.fill(SEARCH, "teapot");
   await user.see(/Found 1 of 300 read.*The search is complete/);
