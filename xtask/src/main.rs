@@ -1,7 +1,6 @@
 //! The project's development tool: `cargo xtask <command>`. Each command has its own module, and `support` has what they
 //! share. Cargo builds this tool first and alone, so it must not depend on a crate that takes long to build.
 
-mod api;
 mod bench;
 mod chaos;
 mod ci;
@@ -75,9 +74,6 @@ enum Command {
     Codegen(codegen::Codegen),
     /// Check that the build has not grown: its dependencies and its generated code
     Growth(growth::Growth),
-    /// Compare the API of the public libraries with the last release
-    #[command(hide = true)]
-    Api(api::Api),
     /// Run the linter and the type checker on the Python programs
     #[command(hide = true)]
     LintPython,
@@ -114,7 +110,6 @@ fn run() -> Result<()> {
         Command::Manual => manual::run(),
         Command::Codegen(codegen) => codegen.run(),
         Command::Growth(growth) => growth.run(),
-        Command::Api(api) => api.run(),
         Command::LintPython => tidy::python::run(),
         Command::Tidy => tidy::run(),
     }

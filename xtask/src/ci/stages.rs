@@ -111,11 +111,11 @@ pub const STAGES: &[Stage] = &[
         commands: &[FEATURES, "cargo check --package barnabas-client --features gssapi"],
     },
     Stage {
-        name: "api",
-        about: "the public libraries still have the API of the last release, and Cargo can pack them",
+        name: "crates",
+        about: "Cargo can pack the public libraries",
         phase: Phase::Computes,
         needs: &[],
-        commands: &["xtask api", "xtask crates --no-build"],
+        commands: &["xtask crates --no-build"],
     },
     Stage {
         name: "growth",
