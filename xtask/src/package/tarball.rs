@@ -12,7 +12,7 @@ use crate::manual::export;
 use crate::support::install::quietly;
 
 /// Files of the repository, and their places in the tarball.
-const COPIES: [(&str, &str); 12] = [
+const COPIES: [(&str, &str); 11] = [
     ("config", "config"),
     ("packaging/service/server.properties", "config/service.properties"),
     ("packaging/service/barnabas.service", "lib/systemd/system/barnabas.service"),
@@ -20,7 +20,6 @@ const COPIES: [(&str, &str); 12] = [
     ("monitoring", "share/barnabas/monitoring"),
     ("docs", "share/doc/barnabas"),
     ("crates/barnabas-client/examples", "share/doc/barnabas/examples"),
-    ("crates/client/examples/copy_exactly_once.rs", "share/doc/barnabas/examples/copy_exactly_once.rs"),
     ("README.md", "share/doc/barnabas/overview.md"),
     ("README.zh-CN.md", "share/doc/barnabas/overview.zh-CN.md"),
     ("CHANGELOG.md", "share/doc/barnabas/CHANGELOG.md"),

@@ -1,6 +1,6 @@
 //! Copies a topic with exactly-once semantics, even if brokers or instances of this program are killed:
 //!
-//!     cargo run -p client --example copy_exactly_once -- localhost:9092 FROM TO TRANSACTIONAL-ID
+//!     cargo run -p barnabas-client --example copy_exactly_once -- localhost:9092 FROM TO TRANSACTIONAL-ID
 //!
 //! Instances with different transactional ids divide the partitions among themselves. `TO` needs as many partitions as
 //! `FROM`.
@@ -8,7 +8,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{
+use barnabas_client::{
     ClientConfig, Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset,
     ProducerRecord, TransactionError, TransactionalConfig, TransactionalProducer,
 };
