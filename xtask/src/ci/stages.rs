@@ -255,8 +255,8 @@ macro_rules! public_packages {
     () => {
         "--no-default-features -p barnabas -p barnabas-client -p barnabas-http -p barnabas-protocol \
          -p barnabas-records -p barnabas-schema-client -p barnabas-schemas -p barnabas-serdes -p barnabas-streams \
-         -p barnabas-streams-dsl -p barnabas-streams-state -p barnabas-streams-topology -p barnabas-types -p client \
-         -p connect -p connect-api -p protocol -p records -p streams-topology -p types"
+         -p barnabas-streams-dsl -p barnabas-streams-state -p barnabas-streams-topology -p barnabas-types \
+         -p connect -p connect-api"
     };
 }
 

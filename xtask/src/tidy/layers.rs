@@ -1,5 +1,5 @@
 //! The architecture as two tables: which crates each crate may depend on, and which crates form the deterministic core.
-//! A crate is named by its folder, and a dependency by its key in the manifest.
+//! A crate is named by its folder, and a dependency by its key in the manifest: `client` is `barnabas-client`.
 
 /// The crates that each crate may use. Dependencies point down only.
 pub const LAYERS: &[(&str, &[&str])] = &[
@@ -140,12 +140,6 @@ pub const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("barnabas-client", &["types", "text", "settings", "records", "protocol", "tls", "sasl", "backoff"]),
-    // The first names. In the other rows, these keys stand for the `barnabas-` crates.
-    ("client", &["barnabas-client"]),
-    ("protocol", &["barnabas-protocol"]),
-    ("records", &["barnabas-records"]),
-    ("streams-topology", &["barnabas-streams-topology"]),
-    ("types", &["barnabas-types"]),
     ("cluster-view", &["client", "protocol"]),
     ("health", &["client", "cluster-view"]),
     (

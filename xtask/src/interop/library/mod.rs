@@ -23,7 +23,7 @@ const MACOS: &str = "x86_64-apple-darwin";
 
 const WORKSPACE: &str = r#"[workspace]
 resolver = "3"
-members = ["by-path", "by-git", "old-by-path", "old-by-git", "with-ring"]
+members = ["by-path", "by-git", "with-ring"]
 
 [profile.dev]
 debug = false
@@ -57,7 +57,7 @@ impl Library {
         let packages: &[&str] = if self.quick {
             // Both ways compile the same sources. Cargo still resolves the path dependencies, with the whole workspace.
             let libraries = c_libraries::reuse(&c_libraries::host()?)?;
-            compile(&folder, &["build", &libraries, "--package=by-git", "--package=old-by-git"])?;
+            compile(&folder, &["build", &libraries, "--package=by-git"])?;
             &["by-git"]
         } else {
             compile(&folder, &["build", "--workspace", "--exclude=with-ring"])?;
@@ -85,11 +85,10 @@ fn write_project(folder: &Path) -> Result<()> {
     commit_sources(&repository)?;
     let url = format!("file://{}", repository.display());
     for way in ["path", "git"] {
-        let dependency = |name: &str| match way {
-            "path" => format!("{name} = {{ path = {:?} }}\n", root().join("crates").join(name)),
-            _ => format!("{name} = {{ git = {url:?} }}\n"),
+        let mut rest = match way {
+            "path" => format!("barnabas-client = {{ path = {:?} }}\n", root().join("crates/barnabas-client")),
+            _ => format!("barnabas-client = {{ git = {url:?} }}\n"),
         };
-        let mut rest = dependency("barnabas-client");
         rest.push_str(
             "tokio = { version = \"1\", features = [\"macros\", \"rt\", \"signal\", \"sync\", \"time\"] }\n",
         );
@@ -98,9 +97,6 @@ fn write_project(folder: &Path) -> Result<()> {
             rest.push_str(&format!("[[bin]]\nname = \"by-{way}-{example}\"\npath = {path:?}\n"));
         }
         write_package(folder, &format!("by-{way}"), &rest)?;
-        let dependencies = ["client", "protocol", "records", "types"].map(dependency).concat();
-        let path = root().join("compat/library/old_names.rs");
-        write_package(folder, &format!("old-by-{way}"), &format!("{dependencies}[lib]\npath = {path:?}\n"))?;
     }
     ring::write(folder)?;
     fs::write(folder.join("Cargo.toml"), WORKSPACE)?;

@@ -28,8 +28,8 @@ pub fn check() -> Result<()> {
     quietly(Command::new("git").args(["archive", RELEASE, "--output"]).arg(&archive).current_dir(root()))?;
     quietly(Command::new("tar").arg("xf").arg(&archive).current_dir(&release))?;
     let libraries = c_libraries::reuse(&c_libraries::host()?)?;
-    build(&folder, "old", &release, &libraries)?;
-    build(&folder, "new", &root(), &libraries)?;
+    build(&folder, "old", &release, "client", &libraries)?;
+    build(&folder, "new", &root(), "barnabas-client", &libraries)?;
 
     subject::build(Kind::Barnabas)?;
     let data = folder.join("data");
@@ -49,12 +49,13 @@ pub fn check() -> Result<()> {
 }
 
 /// Each program is a workspace of its own, so that it has only the features that its Streams turns on.
-fn build(folder: &Path, name: &str, sources: &Path, libraries: &str) -> Result<()> {
+/// `client` names the package and the folder of the client in `sources`.
+fn build(folder: &Path, name: &str, sources: &Path, client: &str, libraries: &str) -> Result<()> {
     let project = folder.join(name);
     fs::create_dir_all(&project)?;
     let program = root().join("compat/library/streams_state.rs");
-    let [streams, client, topology] =
-        ["streams", "client", "streams-topology"].map(|name| sources.join("crates").join(name));
+    let streams = sources.join("crates/streams");
+    let client_folder = sources.join("crates").join(client);
     let manifest = format!(
         r#"[workspace]
 [package]
@@ -65,9 +66,8 @@ name = "{name}"
 path = {program:?}
 [dependencies]
 barnabas-streams = {{ path = {streams:?} }}
-client = {{ path = {client:?} }}
+client = {{ package = {client:?}, path = {client_folder:?} }}
 serde_json = "1"
-streams-topology = {{ path = {topology:?} }}
 tokio = {{ version = "1", features = ["rt"] }}
 [profile.dev]
 debug = false
