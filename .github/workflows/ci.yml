@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [test, lint, docs, features, crates, growth, deny, seeds, more-seeds, interop, console, library, connectors, clients, more-clients, cost, operator]
+        stage: [test, lint, docs, features, crates, deny, seeds, more-seeds, interop, console, library, connectors, clients, more-clients, cost, operator]
         options: [--init]
         # These create namespaces and mount file systems.
         include:

@@ -6,7 +6,6 @@ mod chaos;
 mod ci;
 mod codegen;
 mod fuzz;
-mod growth;
 mod interop;
 mod manual;
 mod old_names;
@@ -72,8 +71,6 @@ enum Command {
     Manual,
     /// Generate the protocol messages from their schemas
     Codegen(codegen::Codegen),
-    /// Check that the build has not grown: its dependencies and its generated code
-    Growth(growth::Growth),
     /// Run the linter and the type checker on the Python programs
     #[command(hide = true)]
     LintPython,
@@ -109,7 +106,6 @@ fn run() -> Result<()> {
         Command::Crates(crates) => crates.run(),
         Command::Manual => manual::run(),
         Command::Codegen(codegen) => codegen.run(),
-        Command::Growth(growth) => growth.run(),
         Command::LintPython => tidy::python::run(),
         Command::Tidy => tidy::run(),
     }

@@ -118,13 +118,6 @@ pub const STAGES: &[Stage] = &[
         commands: &["xtask crates --no-build"],
     },
     Stage {
-        name: "growth",
-        about: "the dependencies and the generated code have not grown, and the tests reuse the binary's build",
-        phase: Phase::Computes,
-        needs: &[Binary],
-        commands: &["xtask growth"],
-    },
-    Stage {
         name: "deny",
         about: "the licences, sources and duplicate versions of dependencies",
         phase: Phase::Computes,

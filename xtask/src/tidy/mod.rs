@@ -1,8 +1,9 @@
 //! `cargo xtask tidy`: enforces the style rules that can be checked automatically. They cover the dependencies between
-//! crates, their test binaries, file headers, file sizes, markers of unfinished work, log targets, links, and
-//! planted bugs.
+//! crates, their features and test binaries, file headers, file sizes, markers of unfinished work, log targets, links,
+//! and planted bugs.
 
 mod crates;
+mod features;
 mod layers;
 mod links;
 mod modules;
@@ -27,6 +28,7 @@ const EVENTS: &[&str] = &["trace!(", "debug!(", "info!(", "warn!(", "error!("];
 pub fn run() -> Result<()> {
     let mut faults = Vec::new();
     crates::check(&root(), &mut faults)?;
+    features::check(&mut faults)?;
     modules::check(&root(), &mut faults)?;
     for directory in ["crates", "xtask"] {
         for file in tree::files(&root(), directory)? {
