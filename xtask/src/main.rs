@@ -8,7 +8,6 @@ mod codegen;
 mod fuzz;
 mod interop;
 mod manual;
-mod old_names;
 mod package;
 mod planted;
 mod sim;
@@ -91,7 +90,7 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<()> {
-    match Arguments::parse_from(old_names::translate(std::env::args_os().collect())).command {
+    match Arguments::parse().command {
         Command::Check(check) => check.run(),
         Command::Test(test) => test.run(),
         Command::Ci(ci) => ci.run(),
@@ -113,25 +112,12 @@ fn run() -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::ffi::{OsStr, OsString};
-
     use clap::CommandFactory;
 
     use super::*;
 
-    /// The commands of release 0.2.0 that need no argument.
-    const OLD_COMMANDS: &str = "bench chaos ci codegen connect-bench connect-chaos console exactly-once streams-bench \
-        full fuzz compat console-bench services-bench connect-cluster connect-referee \
-        console-referee kerberos library storage-referee metadata-referee group-referee \
-        mirror-referee acl-referee dsl-referee tls-referee monitoring model package queue-bench \
-        queue-chaos quorum-referee quotas schema-registry sim test tidy torture upgrade";
-
-    fn translate(line: &str) -> Vec<OsString> {
-        old_names::translate(["xtask"].into_iter().chain(line.split(' ')).map(OsString::from).collect())
-    }
-
     fn check_parses(line: &str) {
-        if let Err(error) = Arguments::try_parse_from(translate(line)) {
+        if let Err(error) = Arguments::try_parse_from(["xtask"].into_iter().chain(line.split(' '))) {
             panic!("cargo xtask {line}: {error}");
         }
     }
@@ -139,32 +125,6 @@ mod tests {
     #[test]
     fn the_definitions_of_all_commands_are_consistent() {
         Arguments::command().debug_assert();
-    }
-
-    #[test]
-    fn all_old_names_parse() {
-        for command in OLD_COMMANDS.split(' ') {
-            check_parses(command);
-        }
-    }
-
-    #[test]
-    fn old_command_lines_keep_their_arguments() {
-        for (old, current) in [
-            ("compat --nodes 3 --only confluent", "interop clients --nodes 3 --only confluent"),
-            ("console --kafka topics", "interop pages --kafka topics"),
-            ("connectors test --quick -- -k mqtt", "interop connectors test --quick -- -k mqtt"),
-            ("connectors chaos -- --minutes 1", "chaos connectors -- --minutes 1"),
-            ("connectors bench database_sink", "bench connectors database_sink"),
-            ("exactly-once connect --minutes 1", "chaos exactly-once connect --minutes 1"),
-            ("schema-registry referee bench", "interop schema-registry referee bench"),
-            ("model --depth 2", "sim model --depth 2"),
-            ("chaos --seed 2 --faults kill,cut", "chaos --seed 2 --faults kill,cut"),
-            ("bench --only connect --quick", "bench --only connect --quick"),
-        ] {
-            assert_eq!(translate(old)[1..].join(OsStr::new(" ")), current);
-            check_parses(old);
-        }
     }
 
     #[test]

@@ -14,7 +14,6 @@ use crate::support::subject::{self, Kind, Settings};
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
     /// Avro's Java library confirms the tables in crates/schemas/testdata
-    #[value(alias = "referee")]
     Avro,
     /// Confluent's clients and serializers
     Clients,
