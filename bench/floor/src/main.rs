@@ -1,12 +1,10 @@
-//! Does the least that the machine has to do for a load, without a broker. `sink` writes bytes from a socket to files
-//! and computes their CRC, `echo` answers each frame with a small one, `sendfile` sends a file to a socket, and
-//! `copy` does that through a buffer, as TLS must. `unpack` is a sink that also decompresses. `node` is one
-//! of the three nodes of the production mix.
+//! Does the least that the machine has to do for a load, without a broker. `sink` writes bytes from a socket to a file
+//! and computes their CRC, `echo` answers each frame with a small one, and `sendfile` sends a file to a socket. `node`
+//! is one of the three nodes of the production mix.
 
 mod echo;
 mod node;
 mod tls;
-mod unpack;
 
 use std::fs::File;
 use std::io::{Read, Write};
@@ -22,38 +20,15 @@ const BUFFER: usize = 1 << 20;
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let [what, address, rest @ ..] = arguments.as_slice() else {
-        bail!("usage: sink|echo|sendfile|copy|unpack|node ADDRESS [FILE [OPTION...]]")
+        bail!("usage: sink|echo|sendfile|node ADDRESS [FILE [OPTION...]]")
     };
     let listener = TcpListener::bind(address)?;
     match what.as_str() {
         "echo" => echo::serve(&listener),
         "node" => node::serve(&listener, rest),
-        "sink" => {
-            let pieces = Pieces::new(rest)?;
-            each(&listener, rest.first().context("no file")?, move |connection, file| {
-                sink(connection, file, pieces)
-            })
-        }
+        "sink" => each(&listener, rest.first().context("no file")?, sink),
         "sendfile" => each(&listener, rest.first().context("no file")?, send),
-        "copy" => each(&listener, rest.first().context("no file")?, copy),
-        "unpack" => each(&listener, rest.first().context("no file")?, unpack::unpack),
         other => bail!("unknown: {other}"),
-    }
-}
-
-/// How a sink spreads what it reads: `bytes` bytes to each of `files` files in turn.
-#[derive(Clone, Copy)]
-struct Pieces {
-    files: usize,
-    bytes: usize,
-}
-
-impl Pieces {
-    fn new(arguments: &[String]) -> Result<Pieces> {
-        Ok(match arguments {
-            [_, files, bytes] => Pieces { files: files.parse()?, bytes: bytes.parse()? },
-            _ => Pieces { files: 1, bytes: BUFFER },
-        })
     }
 }
 
@@ -69,17 +44,12 @@ fn each(
     }
 }
 
-/// Reads until the client sends nothing more, and writes the bytes to new files.
-fn sink(mut connection: TcpStream, file: &str, pieces: Pieces) -> Result<()> {
-    let mut files = Vec::new();
-    for index in 0..pieces.files {
-        let name = format!("{file}.{index}");
-        let _ = std::fs::remove_file(&name);
-        files.push(File::create(name)?);
-    }
+/// Reads until the client sends nothing more, and writes the bytes to a new file.
+fn sink(mut connection: TcpStream, file: &str) -> Result<()> {
+    let _ = std::fs::remove_file(file);
+    let mut file = File::create(file)?;
     let mut buffer = vec![0; BUFFER];
     let mut checksum = 0;
-    let mut turn = 0;
     loop {
         let mut filled = 0;
         while let Some(rest) = buffer.get_mut(filled..)
@@ -94,16 +64,10 @@ fn sink(mut connection: TcpStream, file: &str, pieces: Pieces) -> Result<()> {
         if bytes.is_empty() {
             break;
         }
-        for piece in bytes.chunks(pieces.bytes) {
-            let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
-            digest.update(piece);
-            checksum ^= digest.finalize();
-            let turns = files.len();
-            if let Some(file) = files.get_mut(turn % turns) {
-                file.write_all(piece)?;
-            }
-            turn += 1;
-        }
+        let mut digest = Digest::new(CrcAlgorithm::Crc32Iscsi);
+        digest.update(bytes);
+        checksum ^= digest.finalize();
+        file.write_all(bytes)?;
     }
     println!("{checksum:x}");
     Ok(())
@@ -121,17 +85,4 @@ fn send(connection: TcpStream, file: &str) -> Result<()> {
         }
     }
     Ok(())
-}
-
-/// Sends the whole file by reading and writing it, with the send buffer that a broker has by default.
-fn copy(mut connection: TcpStream, file: &str) -> Result<()> {
-    rustix::net::sockopt::set_socket_send_buffer_size(&connection, 100 << 10)?;
-    let mut file = File::open(file)?;
-    let mut buffer = vec![0; 128 << 10];
-    loop {
-        match file.read(&mut buffer)? {
-            0 => return Ok(()),
-            count => connection.write_all(&buffer[..count])?,
-        }
-    }
 }

@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"math/rand"
 	"net"
@@ -47,7 +46,7 @@ func compressedBatch(random *rand.Rand, compressor kgo.Compressor) ([]byte, int)
 }
 
 // compressed sends prepared requests with one compressed batch for each partition, until s.bytes bytes of events are
-// acknowledged. Without a topic, it sends only the batches, for the floor.
+// acknowledged.
 func compressed(s settings) (result, error) {
 	compressor, err := kgo.DefaultCompressor(codecs[s.codec])
 	if err != nil {
@@ -64,10 +63,6 @@ func compressed(s settings) (result, error) {
 			total += size
 		}
 		requests[at] = produceFrameOfBatches(s, 0, batches)
-		if s.topic == "" {
-			joined := bytes.Join(batches, nil)
-			requests[at] = append(binary.BigEndian.AppendUint32(nil, uint32(len(joined))), joined...)
-		}
 	}
 	rounds := max(s.bytes/int64(total*s.connections), 1)
 	start := time.Now()
@@ -85,7 +80,7 @@ func repeat(s settings, requests [][]byte, rounds int64) error {
 	for range rounds {
 		for _, request := range requests {
 			answer, err := exchange(connection, request, &buffer)
-			if err == nil && s.topic != "" {
+			if err == nil {
 				err = produced(answer)
 			}
 			if err != nil {

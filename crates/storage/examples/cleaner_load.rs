@@ -1,14 +1,12 @@
-//! The parts of the cleaner's benchmark that need this crate and the codecs. `cargo xtask bench` runs it.
+//! Writes the log for the cleaner's benchmark. `cargo xtask bench` runs it.
 //! The log has 1 KiB records, half of which overwrite a random earlier key.
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use anyhow::{Result, bail};
 use platform::{OsFileSystem, Random};
-use records::compression::{compress, decompress};
-use records::{BatchBuilder, BatchOptions, Codec, Compression, HEADER_SIZE};
+use records::{BatchBuilder, BatchOptions, Codec, Compression};
 use storage::{LogDirectory, PartitionOffset};
 use types::{LeaderEpoch, TopicPartition};
 
@@ -18,14 +16,11 @@ const RECORDS_PER_BATCH: usize = 64;
 fn main() -> Result<()> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    match arguments[..] {
-        ["write", codec, bytes, directory, topic] => {
-            let entry = write_log(Path::new(directory), topic, bytes.parse()?, codec.parse()?)?;
-            println!("{topic} {} {}", entry.partition.partition, entry.offset);
-        }
-        ["floor", codec, bytes] => println!("{}", codec_seconds(bytes.parse()?, codec.parse()?)?),
-        _ => bail!("usage: cleaner_load write CODEC BYTES LOG_DIRECTORY TOPIC | floor CODEC BYTES"),
-    }
+    let [codec, bytes, directory, topic] = arguments[..] else {
+        bail!("usage: cleaner_load CODEC BYTES LOG_DIRECTORY TOPIC")
+    };
+    let entry = write_log(Path::new(directory), topic, bytes.parse()?, codec.parse()?)?;
+    println!("{topic} {} {}", entry.partition.partition, entry.offset);
     Ok(())
 }
 
@@ -59,22 +54,4 @@ fn write_log(directory: &Path, topic: &str, bytes: u64, codec: Codec) -> Result<
     log.roll(0)?;
     log.close(0)?;
     Ok(PartitionOffset { partition, offset: log.end_offset() })
-}
-
-/// Measures the lower bound for cleaning: the CPU seconds needed to decompress every batch once and to recompress half
-/// of its data.
-fn codec_seconds(bytes: u64, codec: Codec) -> Result<f64> {
-    let mut total = Duration::ZERO;
-    for batch in batches(bytes, codec) {
-        let began = thread_cpu_time()?;
-        let data = decompress(codec, &batch?[HEADER_SIZE..], usize::MAX)?;
-        compress(Compression::new(codec), &data[..data.len() / 2], &mut Vec::new())?;
-        total += thread_cpu_time()? - began;
-    }
-    Ok(total.as_secs_f64())
-}
-
-/// The CPU time that this thread has used.
-fn thread_cpu_time() -> Result<Duration> {
-    Ok(Duration::try_from(rustix::time::clock_gettime(rustix::time::ClockId::ThreadCPUTime))?)
 }

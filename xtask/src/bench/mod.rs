@@ -6,7 +6,6 @@ mod broker;
 mod chart;
 mod client;
 mod connect;
-mod connectors;
 mod console;
 mod instructions;
 mod mirror;
@@ -55,8 +54,6 @@ enum Command {
     Client(client::ClientBench),
     /// Compare Connect with Kafka's own: records, processor time, memory and start: docs/benchmarks/connect.md
     Connect(connect::ConnectBench),
-    /// Measure the delay of PostgreSQL's changes, or the database sink beside Debezium's
-    Connectors(connectors::ConnectorBench),
     /// Measure the console's lists and memory with 10,000 topics, 100,000 partitions and 1,000 groups
     Console(console::ConsoleBench),
     /// Compare share groups with Apache Kafka's, with an ordinary consumer and with RabbitMQ: docs/benchmarks/queues.md
@@ -82,7 +79,6 @@ impl Bench {
             Some(Command::Mirror(command)) => command.run(),
             Some(Command::Client(command)) => command.run(),
             Some(Command::Connect(command)) => command.run(),
-            Some(Command::Connectors(command)) => command.run(),
             Some(Command::Console(command)) => command.run(),
             Some(Command::Queues(command)) => command.run(),
             Some(Command::Services(command)) => command.run(),

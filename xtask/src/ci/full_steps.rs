@@ -146,11 +146,9 @@ pub const LONG: Plan = Plan {
         ("package-cargo", "package --test cargo"),
         ("interop-library-macos", "interop library --macos"),
         ("bench-soak", "bench soak"),
-        // The benchmarks that have no page, and so do not run for a release.
+        // These fail if a response time or the memory is over its limit.
         ("bench-console", "bench console"),
         ("bench-services", "bench services"),
-        ("bench-postgres-latency", "bench connectors postgres_latency"),
-        ("bench-database-sink", "bench connectors database_sink"),
     ],
 };
 

@@ -18,9 +18,8 @@ const CLEANING_MAX: Duration = Duration::from_secs(1800);
 
 pub fn clean(bench: &Bench, party: MeasuredSystem, codec: &str) -> Result<Vec<Figure>> {
     let bytes = bench.sizes.cleaning_bytes;
-    let per_gib = |cpu: f64| less("broker CPU", cpu * f64::from(1 << 30) / bytes as f64, "s/GiB");
     let Some(settings) = bench.settings(party)? else {
-        return Ok(if codec == "none" { Vec::new() } else { vec![per_gib(codec_seconds(bytes, codec)?)] });
+        return Ok(Vec::new());
     };
     // Give the cleaner enough memory to handle all keys of a 10 GiB log in one pass.
     let settings = settings
@@ -58,7 +57,7 @@ pub fn clean(bench: &Bench, party: MeasuredSystem, codec: &str) -> Result<Vec<Fi
     subject.stop()?;
     let mean_ms = |us: &[f64]| us.iter().sum::<f64>() / us.len() as f64 / 1000.0;
     Ok(vec![
-        per_gib(cpu),
+        less("broker CPU", cpu * f64::from(1 << 30) / bytes as f64, "s/GiB"),
         less("end-to-end p99 before", mean_ms(&without), "ms"),
         less("end-to-end p99 beside", mean_ms(&during), "ms"),
     ])
@@ -67,13 +66,10 @@ pub fn clean(bench: &Bench, party: MeasuredSystem, codec: &str) -> Result<Vec<Fi
 /// Fills the log of a topic. Returns the line that the cleaner's checkpoint will contain once this log has been
 /// cleaned.
 fn write_log(settings: &Settings, topic: &str, bytes: u64, codec: &str) -> Result<String> {
-    run_example(&["write", codec, &bytes.to_string(), &settings.data().to_string_lossy(), topic])
-}
-
-/// Runs the example `cleaner_load` of crate `storage`, and returns the line that it prints.
-fn run_example(arguments: &[&str]) -> Result<String> {
     let program = build_example("cleaner_load")?;
-    Ok(quietly(Command::new(program).args(arguments))?.trim().to_owned())
+    let mut command = Command::new(program);
+    command.args([codec, &bytes.to_string()]).arg(settings.data()).arg(topic);
+    Ok(quietly(&mut command)?.trim().to_owned())
 }
 
 fn until_cleaned(settings: &Settings, entry: &str, mut meanwhile: impl FnMut() -> Result<()>) -> Result<()> {
@@ -85,9 +81,4 @@ fn until_cleaned(settings: &Settings, entry: &str, mut meanwhile: impl FnMut() -
         thread::sleep(Duration::from_millis(50));
     }
     Ok(())
-}
-
-/// Measures the lower bound for cleaning, in CPU seconds.
-fn codec_seconds(bytes: u64, codec: &str) -> Result<f64> {
-    Ok(run_example(&["floor", codec, &bytes.to_string()])?.parse()?)
 }

@@ -20,17 +20,6 @@ pub struct Floor {
 }
 
 impl Floor {
-    /// Starts the floor program in the mode `what` (`sink`, `echo`, `sendfile`, `copy` or `unpack`), pinned to one processor.
-    pub fn start(bench: &Bench, what: &str) -> Result<Floor> {
-        Floor::start_with(bench, what, &[])
-    }
-
-    /// Starts a sink that writes pieces of `piece` bytes to each of `files` files in turn, as a broker does with
-    /// batches.
-    pub fn start_sink(bench: &Bench, files: u64, piece: u64) -> Result<Floor> {
-        Floor::start_with(bench, "sink", &[files.to_string(), piece.to_string()])
-    }
-
     /// Starts the nodes of the production mix. Like brokers in a cluster, they run on all processors.
     pub fn start_cluster(bench: &Bench, nodes: usize, partitions: u64) -> Result<Vec<Floor>> {
         let key_store = secure::write_key_store(&bench.folder.join("keys"), secure::ECDSA)?;
@@ -45,15 +34,15 @@ impl Floor {
         Ok(floors)
     }
 
-    fn start_with(bench: &Bench, what: &str, more: &[String]) -> Result<Floor> {
+    /// Starts the floor program in the mode `what` (`sink`, `echo` or `sendfile`), pinned to one processor.
+    pub fn start(bench: &Bench, what: &str) -> Result<Floor> {
         let address = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new("taskset");
         command
             .args(["-c", &processors(1)])
             .arg(install::rust("bench/floor", "bench-floor")?)
             .args([what, &address])
-            .arg(bench.floor_file()?)
-            .args(more);
+            .arg(bench.floor_file()?);
         Floor::spawn(command, address)
     }
 

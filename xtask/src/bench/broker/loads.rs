@@ -52,7 +52,7 @@ pub const LOADS: &[Load] = &[
     },
     Load {
         name: "produce-lz4",
-        about: "batches of 128 JSON events of 500 B with lz4; per GiB of events; the floor decompresses and writes",
+        about: "batches of 128 JSON events of 500 B with lz4; per GiB of events",
         run: |b, p| compressed::produce(b, p, "lz4"),
     },
     Load { name: "produce-zstd", about: "the same with zstd", run: |b, p| compressed::produce(b, p, "zstd") },
@@ -96,17 +96,9 @@ pub const LOADS: &[Load] = &[
         about: "compaction of 1 KiB records, half of them overwritten",
         run: |b, p| clean(b, p, "none"),
     },
-    Load {
-        name: "clean-zstd",
-        about: "the same with zstd; the floor decompresses everything once and compresses half",
-        run: |b, p| clean(b, p, "zstd"),
-    },
+    Load { name: "clean-zstd", about: "the same with zstd", run: |b, p| clean(b, p, "zstd") },
     Load { name: "tls-produce", about: "1 KiB records over TLS, 6 partitions, acks=1", run: secure::produce },
-    Load {
-        name: "tls-fetch",
-        about: "fetch from page cache over TLS; the floor reads, encrypts and writes",
-        run: secure::fetch,
-    },
+    Load { name: "tls-fetch", about: "fetch from page cache over TLS", run: secure::fetch },
     Load {
         name: "tls-logins-ecdsa",
         about: "new connections with an ECDSA P-256 certificate and SCRAM",
@@ -114,7 +106,7 @@ pub const LOADS: &[Load] = &[
     },
     Load {
         name: "tls-logins-rsa",
-        about: "the same with RSA-2048; the floor only signs",
+        about: "the same with RSA-2048",
         run: |b, p| secure::logins(b, p, secure::RSA),
     },
     Load {
@@ -185,12 +177,11 @@ fn produce(bench: &Bench, party: MeasuredSystem, produced: Produced) -> Result<V
     };
     let bytes = bench.sizes.bytes;
     let Some(settings) = bench.settings(party)? else {
-        let floor = match partitions {
-            ..=6 => Floor::start(bench, "sink")?,
-            // with many partitions a broker writes each batch to a different file, so the baseline program does the
-            // same
-            many => Floor::start_sink(bench, many, (produced.held / many).max(1) * produced.record)?,
-        };
+        // The sink writes one file, which is no bound for a broker that writes many.
+        if partitions > 6 {
+            return Ok(Vec::new());
+        }
+        let floor = Floor::start(bench, "sink")?;
         let (_, cpu) = floor.measured(|| bench.load(&floor.address, "stream", &options(bytes)))?;
         return Ok(vec![less("broker CPU", cpu * GIB / bytes as f64, "s/GiB")]);
     };

@@ -157,8 +157,7 @@ impl Bench {
         let _ = fs::remove_dir_all(self.folder.join("floor"));
     }
 
-    /// The path of the data file of the floor (the baseline program). If it writes several files, their names begin
-    /// with this path.
+    /// The path of the data file of the floor (the baseline program).
     pub fn floor_file(&self) -> Result<PathBuf> {
         let folder = self.folder.join("floor");
         fs::create_dir_all(&folder)?;

@@ -9,12 +9,11 @@ use anyhow::{Result, anyhow, ensure};
 use testkit::free_port;
 
 use super::MeasuredSystem;
-use super::floor::Floor;
 use super::loads::{GIB, broker};
 use super::run::{Bench, Figure, Seen, less, measured, more, warm_up};
 use crate::bench::warm_up::warm_up_longer;
 use crate::support::install::{self, quietly};
-use crate::support::subject::{Subject, build_example};
+use crate::support::subject::Subject;
 
 /// Java would choose AES-256, which costs more.
 pub const CIPHER: (&str, &str) = ("ssl.cipher.suites", "TLS_AES_128_GCM_SHA256");
@@ -80,23 +79,13 @@ pub fn fetch(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {
     let bytes = bench.sizes.bytes;
     let options = [("bytes", bytes.to_string())];
     let Some(broker) = SecureBroker::start(bench, party, "SSL", ECDSA)? else {
-        fs::write(bench.floor_file()?, vec![7; usize::try_from(bytes)?])?;
-        let floor = Floor::start(bench, "copy")?;
-        let (_, cpu) = floor.measured(|| bench.load(&floor.address, "fetch", &[("topic", String::new())]))?;
-        let cipher_seconds = crypto_floor(&["cipher", &bytes.to_string()])?;
-        return Ok(vec![less("broker CPU", (cpu + cipher_seconds) * GIB / bytes as f64, "s/GiB")]);
+        return Ok(Vec::new());
     };
     bench.load(&broker.subject.settings.bootstrap(), "produce", &options)?;
     warm_up(&broker.subject, || broker.load(bench, "fetch", &options))?;
     let (seen, cpu) = broker.load(bench, "fetch", &options)?;
     broker.subject.stop()?;
     Ok(vec![less("broker CPU", cpu * GIB / seen.number("bytes")?, "s/GiB")])
-}
-
-/// Runs the example `crypto_floor` of crate `tls`, and returns the number that it prints.
-fn crypto_floor(arguments: &[&str]) -> Result<f64> {
-    let program = build_example("crypto_floor")?;
-    Ok(quietly(Command::new(program).args(arguments))?.trim().parse()?)
 }
 
 /// Writes a new key and its self-signed certificate into one PEM file. Returns its path.
@@ -114,9 +103,8 @@ pub fn write_key_store(folder: &Path, key: &str) -> Result<PathBuf> {
 }
 
 pub fn logins(bench: &Bench, party: MeasuredSystem, key: &str) -> Result<Vec<Figure>> {
-    let figure = |per_second| vec![more("connections per CPU second", per_second, "1/s")];
     let Some(broker) = SecureBroker::start(bench, party, "SASL_SSL", key)? else {
-        return Ok(if key == RSA { figure(crypto_floor(&["rsa"])?) } else { Vec::new() });
+        return Ok(Vec::new());
     };
     bench.load(&broker.subject.settings.bootstrap(), "adduser", &[])?;
     let options = |seconds: u64| [("connections", "8".to_owned()), ("seconds", seconds.to_string())];
@@ -124,7 +112,7 @@ pub fn logins(bench: &Bench, party: MeasuredSystem, key: &str) -> Result<Vec<Fig
     warm_up_longer(&[broker.subject.process.id()], pass)?;
     let (seen, cpu) = broker.load(bench, "logins", &options(bench.sizes.seconds / 4 + 1))?;
     broker.subject.stop()?;
-    Ok(figure(seen.number("count")? / cpu))
+    Ok(vec![more("connections per CPU second", seen.number("count")? / cpu, "1/s")])
 }
 
 pub fn idle(bench: &Bench, party: MeasuredSystem) -> Result<Vec<Figure>> {

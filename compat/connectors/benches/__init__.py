@@ -1,1 +1,0 @@
-"""Measurements. `python -m benches.NAME` runs one."""
