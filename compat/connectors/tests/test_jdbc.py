@@ -3,6 +3,7 @@
 import base64
 import datetime
 import json
+import random
 import struct
 import time
 import zoneinfo
@@ -11,6 +12,7 @@ from decimal import Decimal
 import psycopg
 import pytest
 from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
+from test_random_tables import confluent_config, debezium_config, source_config
 
 from harness import install
 from harness.process import until
@@ -648,3 +650,42 @@ def test_repeated_local_times_lost_srids_and_unavailable_values_are_refused(data
     sink(records, {"db.timezone": "America/St_Johns"})
     for words, text in zip(["repeats or skips", "SRID", "lack a large value"], refusals(kafka, name, 3), strict=True):
         assert words in text
+
+
+@pytest.mark.parametrize("make_config", [debezium_config, pytest.param(confluent_config, marks=pytest.mark.full)])
+@pytest.mark.parametrize("system", ["postgres", "mariadb"])
+def test_a_late_default_and_a_dropped_column_leave_no_wrong_value(request, system, make_config, kafka, worker, name):
+    server = request.getfixturevalue(system)
+    origin = Database(server, name)
+    copy = Database(server, f"{name}_copy")
+    origin.sql("create table t (id int primary key, old varchar(9), gone varchar(9) default 'x')")
+    origin.sql("insert into t values (1, 'a', 'a'), (2, 'b', 'b')")
+    topic = f"{name}.{'public' if system == 'postgres' else name}.t"
+    kafka.create(topic, 1)
+    worker.put(name, source_config(random.Random(1), origin, kafka, name))
+    worker.put(f"{name}-sink", make_config(copy, [topic], ["t"]))
+    expect(copy, "select id from t order by id", [(1,), (2,)])
+    copy.sql("alter table t add own int")
+    copy.sql("update t set own = 7")
+    origin.sql("alter table t add late int")
+    origin.sql("alter table t alter late set default 5")
+    origin.sql("insert into t (id) values (3)")
+    expect(copy, "select id, late from t order by id", [(1, None), (2, None), (3, 5)])
+    origin.sql("alter table t drop gone")
+    origin.sql("alter table t rename column old to new")
+    origin.sql("update t set new = 'c' where id = 3")
+    rows = [(None, "a", "x", 7), (None, "b", "x", 7), (None, "c", "x", None)]
+    expect(copy, "select old, new, gone, own from t order by id", rows)
+    assert not worker.complaints(name, f"{name}-sink")
+
+
+@on(["postgres", "mariadb"])
+def test_a_refused_time_names_its_column_and_a_remedy(database, sink, kafka, name):
+    kind = "timestamp" if database.kind == "postgresql" else "datetime"
+    database.sql(f"create table t (id integer primary key, day date, at {kind}(6), clock time)")
+    day = (DATE, 1)
+    hours = (debezium("int64", "time.MicroTime"), -900 * 3600 * 10**6)
+    sink([row(1, day=day, at=("int64", 1551372420123456)), row(2, day=day, clock=hours)])
+    plain, duration = refusals(kafka, name, 2)
+    assert "the column at is not" in plain and "timestamp.fields.list" in plain and "15513" not in plain
+    assert "the column clock is not" in duration and "interval" in duration

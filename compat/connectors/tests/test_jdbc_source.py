@@ -340,3 +340,34 @@ def test_the_checks_do_not_scan_a_table_with_an_index(source):
     assert source.is_quiet()
     before = rows_scanned()
     assert source.is_quiet() and source.is_quiet() and rows_scanned() - before < 200_000
+
+
+@on("postgres")
+@pytest.mark.parametrize("mode", ["bulk", "incrementing"])
+def test_a_transform_gets_all_digits_of_a_time(source, mode):
+    source.sql("alter table t add a timestamp, add b timestamp, add c timestamp")
+    source.sql("update t set (a, b, c) = (select at, at, at from (select '2026-01-31 09:30:00.123456'::timestamp at) v)")
+    package = "org.apache.kafka.connect.transforms"
+    config = {"transforms": "b,c", "transforms.b.type": f"{package}.Cast$Value", "transforms.b.spec": "b:string"}
+    config |= {"transforms.c.type": f"{package}.TimestampConverter$Value", "transforms.c.field": "c"}
+    config |= {"transforms.c.target.type": "string", "transforms.c.format": "HH:mm:ss.SSSSSS"}
+    source.start(config | {"mode": mode, "poll.interval.ms": 60_000})
+    text = "2026-01-31T09:30:00.123456Z"
+    assert [source.rows(1)[0][name] for name in "abc"] == [text, text, "09:30:00.123456"]
+
+
+@on("postgres", "mariadb")
+def test_the_versions_of_a_row_share_a_partition(source):
+    topic = f"{source.name}t"
+    source.kafka.create(topic, 4)
+    source.sql("insert into t (id) values " + ", ".join(["(default)"] * 299))
+    source.start(TIMESTAMP)
+    source.rows(300)
+    source.worker.stop_connector(source.name)
+    source.sql("delete from t where id <= 50")
+    source.sql("update t set at = '2021-01-01'")
+    source.worker.resume(source.name)
+    records = source.kafka.records(topic, 550, 30)
+    places = {(json.loads(record.value())["payload"]["id"], record.partition()) for record in records}
+    assert len(places) == 300 and {partition for _, partition in places} == {0, 1, 2, 3}
+    assert all(record.key() is None for record in records)

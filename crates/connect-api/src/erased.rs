@@ -7,7 +7,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 
 use crate::{
-    Acknowledgement, Config, ConfigError, ConnectorContext, Health, Position, Properties, Result,
+    Acknowledgement, Config, ConfigError, ConnectorContext, Health, Position, Properties, Record, Result,
     SinkConnector, SinkContext, SinkOffsetChanges, SinkOffsets, SinkRecord, SinkTask, SourceConnector,
     SourceContext, SourceOffsetChanges, SourceRecord, SourceTask, TopicPartition,
 };
@@ -85,6 +85,10 @@ pub trait AnySourceTask {
     fn wants_acknowledgements(&self) -> bool;
     /// [`SourceTask::poll`]
     fn poll(&mut self) -> Call<'_, Vec<SourceRecord>>;
+    /// [`SourceTask::row_hash`]
+    fn row_hash(&self, _record: &Record) -> Option<u32> {
+        None
+    }
     /// [`SourceTask::acknowledged`]
     fn acknowledged(&mut self, acknowledgement: Acknowledgement<'_>);
     /// [`SourceTask::committed`]
@@ -236,6 +240,10 @@ impl<T: SourceTask> AnySourceTask for Source<T> {
 
     fn poll(&mut self) -> Call<'_, Vec<SourceRecord>> {
         Box::pin(self.0.poll())
+    }
+
+    fn row_hash(&self, record: &Record) -> Option<u32> {
+        self.0.row_hash(record)
     }
 
     fn acknowledged(&mut self, acknowledgement: Acknowledgement<'_>) {

@@ -47,6 +47,7 @@ struct State {
     retry: Option<Retry>,
     restart_hazard: Option<String>,
     accepted_losses: AcceptedLosses,
+    is_new_sink: Option<bool>,
 }
 
 impl State {
@@ -133,6 +134,18 @@ impl Health {
     /// The losses that the connector's config accepts.
     pub fn accepted_losses(&self) -> AcceptedLosses {
         self.state().accepted_losses
+    }
+
+    /// For the worker and for tests: see [`Health::is_new_sink`].
+    #[doc(hidden)]
+    pub fn set_new_sink(&self, is_new: bool) {
+        self.state().is_new_sink = Some(is_new);
+    }
+
+    /// False if the sink has taken over offsets from Java or an earlier release, so that its target has times in their
+    /// forms. `None` in a source, and until the worker has read the offsets, which it does before the first record.
+    pub fn is_new_sink(&self) -> Option<bool> {
+        self.state().is_new_sink
     }
 
     /// Call it where data would be lost. It is [`AcceptedLosses::check`] for this connector.

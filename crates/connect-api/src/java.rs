@@ -8,6 +8,10 @@ use crate::Value;
 
 /// The milliseconds of a day.
 pub const DAY_MS: i64 = 86_400_000;
+/// A timestamp in ISO text has this schema parameter if Connect's Timestamp would count its days as [`Civil`] does.
+pub const LEGACY_CALENDAR: &str = "barnabas.legacy.calendar";
+/// A time of day in ISO text has this schema parameter if Connect's Time would be earlier by so many milliseconds.
+pub const ZONE_OFFSET_MS: &str = "barnabas.zone.offset.ms";
 
 /// Like Java's `Float.toString`.
 pub fn float_text(value: f32) -> String {

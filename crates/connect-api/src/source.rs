@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    BARNABAS_VERSION, Config, ConfigDef, ConfigError, ConnectorContext, Health, Position, Properties,
+    BARNABAS_VERSION, Config, ConfigDef, ConfigError, ConnectorContext, Health, Position, Properties, Record,
     RecordMetadata, Result, SourceContext, SourceOffset, SourcePartition, SourceRecord,
 };
 
@@ -104,6 +104,12 @@ pub trait SourceTask: Sized + 'static {
     ///
     /// The worker drops an unfinished poll only to stop the task, and never polls after that.
     async fn poll(&mut self) -> Result<Vec<SourceRecord>>;
+
+    /// A hash of the row that a record of the last poll is a version of. Records with the same hash go to the same
+    /// partition, and so keep their order, unless they get a key or a partition. It must not change at a restart.
+    fn row_hash(&self, _record: &Record) -> Option<u32> {
+        None
+    }
 
     /// Kafka has acknowledged a record, or the worker has dropped it. Records of one target partition come in order.
     fn acknowledged(&mut self, _acknowledgement: Acknowledgement<'_>) {}

@@ -1,7 +1,7 @@
 //! What Kafka's and Confluent's converters change or drop without a word. Here it is a bad record, unless the connector
 //! accepts that loss.
 
-use std::cell::Cell;
+use std::cell::{Cell, Ref, RefCell};
 use std::rc::Rc;
 
 use connect_api::{AcceptedLosses, Health, Loss, Result, Type};
@@ -79,15 +79,24 @@ impl Change {
 
 /// The losses that one converter may cause. Its encoders and decoders have clones.
 #[derive(Clone, Default)]
-pub(crate) struct Losses(Rc<Cell<AcceptedLosses>>);
+pub(crate) struct Losses {
+    /// A copy from `health`, which would take a lock for each value.
+    accepted: Rc<Cell<AcceptedLosses>>,
+    health: Rc<RefCell<Health>>,
+}
 
 impl Losses {
     pub fn set_health(&self, health: &Health) {
-        self.0.set(health.accepted_losses());
+        self.accepted.set(health.accepted_losses());
+        self.health.replace(health.clone());
+    }
+
+    pub fn health(&self) -> Ref<'_, Health> {
+        self.health.borrow()
     }
 
     pub fn accepts(&self, loss: Loss) -> bool {
-        self.0.get().contains(loss)
+        self.accepted.get().contains(loss)
     }
 
     /// The error has no value, because a status is less private than a record.

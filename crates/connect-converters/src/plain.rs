@@ -143,11 +143,11 @@ impl Text {
     }
 
     fn text_of(&self, value: &Value) -> Result<String> {
+        if self.role != Some(Role::Key) {
+            return Ok(times::text(value, &self.losses.health()));
+        }
+        // A key with a fraction would be another key than the one that Java and earlier releases wrote.
         if values::has_milliseconds(value) {
-            // A key with a fraction would be another key than the one that Java and earlier releases wrote.
-            if self.role != Some(Role::Key) && !self.losses.accepts(Loss::Rounding) {
-                return Ok(times::text_with_milliseconds(value));
-            }
             self.losses.check(Change::KeyMilliseconds, None)?;
         }
         Ok(value.to_string())

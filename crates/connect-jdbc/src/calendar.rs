@@ -20,7 +20,7 @@ pub struct Calendar {
     /// `None` is UTC.
     zone: Option<TimeZone>,
     /// Dates before October 1582 are Julian, as in `java.util.Date`.
-    is_hybrid: bool,
+    pub is_hybrid: bool,
 }
 
 /// A time as it was written, and the offset from UTC if the text had one.

@@ -7,6 +7,8 @@ use connect_api::{
     SchemaBuilder, Type, Value, java,
 };
 
+use connect_converters::times;
+
 use crate::Made;
 use crate::shape::{self, Cache, Defaults, Part};
 
@@ -121,11 +123,21 @@ fn struct_schema(schema: &Schema, fields: &[(String, Type)]) -> Result<Schema> {
 
 fn cast_checked(
     schema: Option<&Schema>,
-    value: Value,
+    mut value: Value,
     target: Type,
     name: &str,
     health: &Health,
 ) -> Result<Value> {
+    // A time in ISO text becomes the number that Connect's type has.
+    if target != Type::String
+        && let Some((time, cut_nanos)) = schema.and_then(|schema| times::coarse_value(schema, &value))
+    {
+        if cut_nanos != 0 {
+            let what = format_args!("Cast would cut {name} to milliseconds");
+            health.check_loss(Loss::Rounding, what, "cast it to a string, or use TimestampConverter")?;
+        }
+        value = time;
+    }
     let result = cast(schema, value.clone(), target)?;
     if let Some(loss) = loss_of(&value, &result) {
         let what = format_args!("Cast would change {name}, which does not fit {target}");

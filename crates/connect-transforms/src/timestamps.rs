@@ -1,10 +1,10 @@
 //! `TimestampConverter` converts between texts, Unix times and Connect's dates, times and timestamps. All go through
-//! milliseconds in UTC.
+//! nanoseconds in UTC.
 
 use connect_api::java::DAY_MS;
 use connect_api::{
     Config, ConfigDef, Data, Error, Health, Key, Logical, Loss, Result, Schema, SchemaBuilder, Struct, Type,
-    Value,
+    Value, refusal,
 };
 use connect_converters::times::{self, MILLI_NANOS};
 
@@ -143,8 +143,8 @@ impl Conversion {
         if value.is_null() {
             return Ok(value);
         }
-        let time_ms = match self.logical_nanos(schema, &value) {
-            Some(nanos) => times::to_millis(nanos).ok_or_else(overflow)?,
+        let nanos = match self.logical_nanos(schema, &value) {
+            Some(nanos) => nanos,
             None => {
                 let (units, ms) = self.units_per_ms;
                 let is_unix = self.targets[0].kind() == Type::Int64 && self.targets[0].logical().is_none();
@@ -159,17 +159,19 @@ impl Conversion {
                 self.read(&value, health)?
             }
         };
-        if self.targets[0].kind() == Type::String && self.format.distorts_fraction(time_ms) {
-            let how = "with a misleading fraction, because S counts milliseconds";
-            health.check_loss(Loss::InvalidDate, self.would("write", how), "use SSS in format, or SSS000")?;
-        }
-        let converted = self.write(time_ms)?;
+        let converted = self.write(nanos, health)?;
         // Only a schema tells Java's dates apart.
         Ok(converted.as_millis().filter(|_| schema.is_none()).map_or(converted, Value::Timestamp))
     }
 
     /// The time by its logical type, unless the config says how to read it.
     fn logical_nanos(&self, schema: Option<&Schema>, value: &Value) -> Option<i128> {
+        // The pattern is meant for other texts, or for the result. A text with an offset may be read as Java reads it.
+        if let Some((time, finer_nanos)) = schema.and_then(|schema| times::coarse_value(schema, value))
+            && value.as_str().is_some_and(|text| text.ends_with('Z') || text.ends_with("infinity"))
+        {
+            return Some(times::nanos(None, &time)? + i128::from(finer_nanos));
+        }
         match value {
             // One Unix time becomes another in the same unit, so its number stays.
             Value::Int64(_) if self.has_precision || self.targets[0] == Schema::of(Type::Int64) => None,
@@ -190,15 +192,19 @@ impl Conversion {
         format!("TimestampConverter would {verb} {name} {how}")
     }
 
-    fn read(&self, value: &Value, health: &Health) -> Result<i64> {
+    fn read(&self, value: &Value, health: &Health) -> Result<i128> {
         let ((units, ms), class) = (self.units_per_ms, value.java_class());
         match value {
-            Value::Int64(time) => Ok(time.checked_mul(ms).ok_or_else(overflow)? / units),
+            // Java cuts toward zero.
+            Value::Int64(time) if units > 1 && health.accepted_losses().contains(Loss::Rounding) => {
+                Ok(i128::from(time / units) * i128::from(MILLI_NANOS))
+            }
+            Value::Int64(time) => Ok(i128::from(*time) * i128::from(ms * MILLI_NANOS / units)),
             Value::String(_) if self.pattern.is_empty() => {
                 Err(Error::data("TimestampConverter needs `format` to read a string"))
             }
             Value::String(text) => {
-                let (time_ms, is_exact) = self.format.parse_checked(text).ok_or_else(|| {
+                let (time_ms, finer_nanos, is_exact) = self.format.parse_checked(text).ok_or_else(|| {
                     Error::data(format_args!(
                         "Could not parse timestamp: value ({text}) does not match pattern ({})",
                         self.pattern
@@ -213,7 +219,7 @@ impl Conversion {
                         "correct format or the producer",
                     )?;
                 }
-                Ok(time_ms)
+                Ok(i128::from(time_ms) * i128::from(MILLI_NANOS) + i128::from(finer_nanos))
             }
             _ => Err(Error::data(format_args!(
                 "TimestampConverter does not support class {class} objects as timestamps"
@@ -221,20 +227,59 @@ impl Conversion {
         }
     }
 
-    fn write(&self, time_ms: i64) -> Result<Value> {
+    fn write(&self, nanos: i128, health: &Health) -> Result<Value> {
+        let time_ms = times::to_millis(nanos).ok_or_else(overflow)?;
+        let finer_nanos = nanos.rem_euclid(MILLI_NANOS.into()) as i64;
         let ((units, ms), target) = (self.units_per_ms, &self.targets[0]);
         let too_far = |_| {
             Error::data(format_args!(
                 "The time {time_ms} ms is too far from 1970 for a Date. Check unix.precision."
             ))
         };
+        if finer_nanos != 0 {
+            self.check_cut(health)?;
+        }
         Ok(match target.logical() {
             Some(Logical::Date) => Value::Date(time_ms.div_euclid(DAY_MS).try_into().map_err(too_far)?),
             Some(Logical::Time) => Value::Time(time_ms.rem_euclid(DAY_MS) as i32),
             Some(_) => Value::Timestamp(time_ms),
-            None if target.kind() == Type::String => self.format.format(time_ms).into(),
-            None => (time_ms.checked_mul(units).ok_or_else(overflow)? / ms).into(),
+            None if target.kind() == Type::String => self.text(time_ms, finer_nanos, health)?.into(),
+            None if units > 1 => {
+                let time = nanos.div_euclid((MILLI_NANOS / units).into());
+                i64::try_from(time).ok().ok_or_else(overflow)?.into()
+            }
+            None => (time_ms / ms).into(),
         })
+    }
+
+    /// With a date, a pattern or a precision, the user has chosen which digits to keep.
+    fn check_cut(&self, health: &Health) -> Result<()> {
+        let target = &self.targets[0];
+        let what = || self.would("cut", "to milliseconds");
+        match target.logical() {
+            _ if health.accepted_losses().contains(Loss::Rounding) => Ok(()),
+            Some(Logical::Time | Logical::Timestamp) => Err(Loss::Rounding.refusal(
+                what(),
+                "remove the transform, since Barnabas's sinks read finer times, or convert to a string with ss.SSSSSS",
+            )),
+            None if target.kind() == Type::Int64 && !self.has_precision => Err(refusal(
+                what(),
+                "set the transform's key unix.precision=microseconds",
+                "the transform's key unix.precision=milliseconds",
+            )),
+            _ => Ok(()),
+        }
+    }
+
+    fn text(&self, time_ms: i64, finer_nanos: i64, health: &Health) -> Result<String> {
+        if health.accepted_losses().contains(Loss::InvalidDate) {
+            return Ok(self.format.format(time_ms));
+        }
+        if self.format.distorts_fraction(time_ms) {
+            let how = "with a misleading fraction, because S counts milliseconds";
+            return Err(Loss::InvalidDate.refusal(self.would("write", how), "use SSS in format"));
+        }
+        Ok(self.format.format_with(time_ms, Some(finer_nanos)))
     }
 }
 

@@ -172,7 +172,9 @@ fn a_variable_keeps_its_date_and_a_huge_one_makes_the_record_bad() {
         let keys = [("http.api.url", url), ("headers", headers)];
         let mut plan = sink::confluent::read(&config(&ConfluentHttpSink::config_def(), &keys)).unwrap();
         let record = Record::new("t".into(), "").with_key(Data::schemaless(key));
-        plan.piece(&record).map(|(head, _)| head.url.path().replace("%3A", ":")).map_err(|error| error.kind())
+        plan.piece(&record, &connect_api::Health::default())
+            .map(|(head, _)| head.url.path().replace("%3A", ":"))
+            .map_err(|error| error.kind())
     };
     for (key, path) in [
         (Value::Date(-1), "/1969-12-31"),

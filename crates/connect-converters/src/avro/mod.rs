@@ -204,6 +204,10 @@ impl Mapping for AvroMapping {
         true
     }
 
+    fn connect_schema(&self, stored: &Stored) -> Result<Option<Schema>> {
+        Ok(Avro::of(&stored.schema, self.settings, None)?.root.schema)
+    }
+
     fn decoder(&self, stored: &Arc<Stored>, _: &[u32], version: Option<i32>) -> Result<Decoder> {
         let avro = Avro::of(&stored.schema, self.settings, version)?;
         Ok(Rc::new(move |payload| {

@@ -115,6 +115,10 @@ impl Mapping for JsonSchema {
         Some((Box::new(JsonSchema { settings, losses: self.losses.clone() }), effect))
     }
 
+    fn connect_schema(&self, stored: &Stored) -> Result<Option<Schema>> {
+        schema::read(stored, self.settings, None)
+    }
+
     fn decoder(&self, stored: &Arc<Stored>, _: &[u32], version: Option<i32>) -> Result<Decoder> {
         let settings = self.settings;
         let schema = schema::read(stored, settings, version)?;

@@ -75,14 +75,16 @@ impl Decoder<'_> {
 
     /// Refuses the values of a field that its Connect type cannot hold.
     fn check_losses(&self, value: &Proto, field: &FieldDescriptor) -> Result<()> {
-        let has_choice = self.settings.has_text_times || self.settings.cuts_times;
+        let is_coarse = |name: &str| match name {
+            TIME => !self.settings.has_text_times,
+            TIMESTAMP => !self.settings.has_text_timestamps,
+            _ => false,
+        };
         match value {
             Proto::U64(number) if i64::try_from(*number).is_err() => {
                 self.losses.check(Change::UnsignedInteger, Some(field.name()))
             }
-            Proto::Message(time)
-                if !has_choice && matches!(time.descriptor().full_name(), TIME | TIMESTAMP) =>
-            {
+            Proto::Message(time) if !self.settings.cuts_times && is_coarse(time.descriptor().full_name()) => {
                 let nanos = time.get_field_by_name("nanos").and_then(|nanos| nanos.as_i32());
                 if nanos.is_none_or(|nanos| nanos % 1_000_000 == 0) {
                     return Ok(());

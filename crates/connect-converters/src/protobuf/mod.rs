@@ -64,6 +64,7 @@ struct Settings {
     /// Whether the user has chosen that a null becomes 0 or empty.
     drops_nulls: bool,
     has_text_times: bool,
+    has_text_timestamps: bool,
     cuts_times: bool,
     wraps_nullables: bool,
     unwraps_root: bool,
@@ -86,7 +87,7 @@ fn config_def() -> ConfigDef {
         .key(nulls::CONFLUENT.key())
         .key(switch("int.for.enums", false, "Whether an enum is read as its number instead of its symbol."))
         .key(Key::boolean(LABELS).optional().low().doc("Whether optional fields have the label `optional`. With `false`, a null is read back as 0 or empty. Unset, values get the label in a new subject, and otherwise at the first null."))
-        .key(Key::string(TIME_MODE).optional().one_of(&["connect", "isostring"]).low().doc("A time or a timestamp is cut to milliseconds (`connect`), or read as text in ISO 8601 (`isostring`). Unset, one with finer digits is a bad record."))
+        .key(Key::string(TIME_MODE).optional().one_of(&["connect", "isostring"]).low().doc("A time or a timestamp is cut to milliseconds (`connect`), or read as text in ISO 8601 (`isostring`). Unset, a new sink reads timestamps as text, and any other time with finer digits is a bad record."))
         .key(switch("wrapper.for.nullables", false, "Whether optional primitives are messages such as `google.protobuf.StringValue`."))
         .key(switch("wrapper.for.raw.primitives", true, "Whether a record that is such a wrapper is read as its primitive."))
         .key(switch("optional.for.proto2", true, "Whether an unset `optional` field of proto2 is read as null."))
@@ -108,6 +109,7 @@ fn mapping(config: &Config, role: Role, losses: Losses) -> Box<dyn Mapping> {
         writes_labels: config.boolean(LABELS) || adds_labels,
         drops_nulls: config.is_set(LABELS) && !config.boolean(LABELS),
         has_text_times: config.string(TIME_MODE) == "isostring",
+        has_text_timestamps: config.string(TIME_MODE) == "isostring",
         cuts_times: config.string(TIME_MODE) == "connect",
         wraps_nullables,
         unwraps_root: config.boolean("wrapper.for.raw.primitives"),
@@ -158,8 +160,16 @@ impl Mapping for Protobuf {
         true
     }
 
+    fn connect_schema(&self, stored: &Stored) -> Result<Option<Schema>> {
+        let descriptor = stored.schema.message_descriptor(&[0]).map_err(Error::data)?;
+        schema::read(&descriptor, self.settings, None).map(Some)
+    }
+
     fn decoder(&self, stored: &Arc<Stored>, message: &[u32], version: Option<i32>) -> Result<Decoder> {
-        let settings = self.settings;
+        let mut settings = self.settings;
+        // Times of day stay, because a sink moves only Connect's type to its zone.
+        settings.has_text_timestamps |=
+            !settings.cuts_times && self.losses.health().is_new_sink() == Some(true);
         let losses = self.losses.clone();
         let descriptor = stored.schema.message_descriptor(message).map_err(Error::data)?;
         let schema = schema::read(&descriptor, settings, version)?;

@@ -109,7 +109,7 @@ impl Reader {
             TIME if self.settings.has_text_times => {
                 SchemaBuilder::new(Type::String).name(TIME_TEXT).version(1)
             }
-            TIMESTAMP if self.settings.has_text_times => {
+            TIMESTAMP if self.settings.has_text_timestamps => {
                 SchemaBuilder::new(Type::String).name(TIMESTAMP_TEXT).version(1)
             }
             TIME => SchemaBuilder::time(),

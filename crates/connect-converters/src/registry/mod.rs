@@ -2,6 +2,7 @@
 //! the rules of one format. Only the first record of a schema and topic waits for the registry.
 
 mod chosen;
+mod coarse_times;
 pub(crate) mod keys;
 mod writer;
 
@@ -51,6 +52,9 @@ pub(crate) trait Mapping {
 
     fn translate(&self, schema: Option<&Schema>) -> Result<Translation>;
 
+    /// The Connect schema of a registered one. In Protobuf, it is that of the first message.
+    fn connect_schema(&self, stored: &Stored) -> Result<Option<Schema>>;
+
     /// `message` has the indexes of a Protobuf message, and `version` is the schema's version in the topic's subject.
     fn decoder(&self, stored: &Arc<Stored>, message: &[u32], version: Option<i32>) -> Result<Decoder>;
 
@@ -96,6 +100,8 @@ struct RegistryConverter {
     writers: Cache<Option<Schema>, Rc<Writer>>,
     /// The topics whose last schema came from the [`Mapping::fallback`].
     fallback_topics: HashSet<String>,
+    /// By topic and schema: the schema with Connect's times in place of ISO text, if the subject has those.
+    coarse_schemas: Cache<(String, Schema), Option<Schema>>,
     /// By topic, schema and message.
     decoders: Cache<(String, SchemaId, Vec<u32>), Decoder>,
     losses: Losses,
@@ -126,6 +132,7 @@ impl RegistryConverter {
             part,
             writers,
             fallback_topics,
+            coarse_schemas: Cache::new(entries_max),
             decoders,
             replaces_null: nulls::CONFLUENT.replaces_null(config),
             undecided_nulls: nulls::CONFLUENT.undecided(config, role),
@@ -296,8 +303,18 @@ impl RegistryConverter {
         }
     }
 
-    /// The registry only says "Schema not found".
+    /// Adds the remedy, which the registry does not name.
     fn explain(&self, mut error: RegistryError, topic: &str, writer: &Writer) -> Error {
+        // The remedy comes first, because the registry's text has whole schemas, and a status cuts it.
+        if matches!(error, RegistryError::Refused { status: 409, .. })
+            && let Ok(subject) = self.subject(topic, writer)
+        {
+            return failure(error).context(format_args!(
+                "The record's schema is not compatible with the subject {subject}. Undo the change, write to a new \
+                 topic, or allow it once the readers can take it: send {{\"compatibility\":\"NONE\"}} to the \
+                 registry with PUT /config/{subject}. A new required field needs only FORWARD. The cause"
+            ));
+        }
         if self.options.choice == Choice::LookUp
             && error.is_not_found()
             && let Ok(subject) = self.subject(topic, writer)
@@ -383,6 +400,12 @@ impl Converter for RegistryConverter {
         headers: &'a mut Vec<Header>,
         data: &'a Data,
     ) -> Converted<'a, Option<Bytes>> {
+        if let Some(schema) = &data.schema
+            && !data.value.is_null()
+            && self.may_have_coarse_times(topic, schema)
+        {
+            return Converted::later(self.encode_times(topic, headers, schema, data));
+        }
         self.try_encode(topic, headers, data).unwrap_or_else(|error| Converted::now(Err(error)))
     }
 

@@ -6,6 +6,7 @@ mod fuzz;
 mod kafka;
 mod notation;
 mod registry;
+mod times;
 
 use std::sync::LazyLock;
 

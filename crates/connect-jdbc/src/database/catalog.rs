@@ -3,6 +3,7 @@
 use connect_api::{Error, Result};
 use connect_db_connections::postgres::HIDES_ROWS;
 
+use super::kind::feeder_of;
 use super::{Column, Connection, Dialect, MANAGED, TableName};
 use crate::calendar::Calendar;
 
@@ -75,7 +76,7 @@ impl Connection {
             let is = |place: usize| flags.get(place).is_some_and(|flag| flag == "t" || flag == "1");
             let column = Column::new(dialect, name, type_name, is(0));
             // A domain keeps its own name, so that the sink does not take it for a type that it may widen.
-            let type_name = flags.get(7).unwrap_or(type_name).clone();
+            let type_name = flags.get(8).unwrap_or(type_name).clone();
             Some(Column {
                 type_name,
                 is_counter: is(1),
@@ -84,6 +85,7 @@ impl Connection {
                 has_default: is(4),
                 is_primary: is(5),
                 is_managed: is(6),
+                feeder: if is(6) { flags.get(7).and_then(|comment| feeder_of(comment)) } else { None },
                 ..column
             })
         };
@@ -173,7 +175,7 @@ fn mysql_place(name: &TableName) -> String {
 }
 
 /// For each column: the table's type, the name, the type, and whether it is nullable, a counter, always an identity,
-/// computed, with a default, in the primary key, and managed.
+/// computed, with a default, in the primary key, and managed. Then follows a text that has its comment first.
 fn columns_query(dialect: Dialect, name: &TableName) -> String {
     let table = dialect.text(name.table());
     match dialect {
@@ -182,7 +184,8 @@ fn columns_query(dialect: Dialect, name: &TableName) -> String {
                ELSE format_type(a.atttypid, a.atttypmod) END, NOT a.attnotnull, a.attidentity <> '', \
                a.attidentity = 'a', a.attgenerated <> '', a.atthasdef, \
                EXISTS (SELECT 1 FROM pg_index WHERE indrelid = c.oid AND indisprimary AND a.attnum = ANY (indkey)), \
-               col_description(c.oid, a.attnum) LIKE '%{MANAGED}%', format_type(a.atttypid, a.atttypmod) \
+               col_description(c.oid, a.attnum) LIKE '%{MANAGED}%', col_description(c.oid, a.attnum), \
+               format_type(a.atttypid, a.atttypmod) \
              FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid JOIN pg_type t ON t.oid = a.atttypid \
              WHERE c.oid = to_regclass({}) AND a.attnum > 0 AND NOT a.attisdropped ORDER BY a.attnum",
             dialect.text(&name.quoted(dialect))
@@ -192,17 +195,18 @@ fn columns_query(dialect: Dialect, name: &TableName) -> String {
             format!(
                 "SELECT (SELECT {MYSQL_TYPE} FROM information_schema.tables WHERE {place}), column_name, column_type, \
                    is_nullable = 'YES', extra LIKE '%auto_increment%', 0, COALESCE(generation_expression, '') <> '', \
-                   column_default IS NOT NULL, column_key = 'PRI', column_comment LIKE '%{MANAGED}%' \
+                   column_default IS NOT NULL, column_key = 'PRI', column_comment LIKE '%{MANAGED}%', column_comment \
                  FROM information_schema.columns WHERE {place} ORDER BY ordinal_position"
             )
         }
         Dialect::Sqlite => format!(
             "SELECT (SELECT upper(type) FROM pragma_table_list({table})), name, type, NOT (\"notnull\" OR counts), \
                counts, 0, hidden > 1, dflt_value IS NOT NULL, pk > 0, \
-               instr((SELECT sql FROM sqlite_schema s WHERE s.type = 'table' AND s.name = {table} COLLATE NOCASE), \
-                 printf('\"%w\" /* {MANAGED} */', name)) > 0 \
-             FROM (SELECT *, pk = 1 AND max(pk) OVER () = 1 AND upper(type) = 'INTEGER' AS counts \
-               FROM pragma_table_xinfo({table})) ORDER BY cid"
+               instr(definition, start) > 0, substr(definition, instr(definition, start), length(start) + 20) \
+             FROM (SELECT *, pk = 1 AND max(pk) OVER () = 1 AND upper(type) = 'INTEGER' AS counts, \
+               (SELECT sql FROM sqlite_schema s WHERE s.type = 'table' AND s.name = {table} COLLATE NOCASE) AS definition, \
+               printf('\"%w\" /* {MANAGED}', name) AS start \
+FROM pragma_table_xinfo({table})) ORDER BY cid"
         ),
     }
 }

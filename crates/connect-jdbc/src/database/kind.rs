@@ -4,6 +4,19 @@ use super::Dialect;
 
 /// The comment of the columns that the sink creates. Users' databases store it, so it must not change.
 pub const MANAGED: &str = "barnabas:managed";
+/// The hexadecimal digits of a [`Column::feeder`].
+pub const FEEDER_DIGITS: usize = 8;
+
+/// The comment of a column that the sink creates.
+pub fn managed_comment(feeder: Option<&str>) -> String {
+    feeder.map_or(MANAGED.to_owned(), |feeder| format!("{MANAGED}:{feeder}"))
+}
+
+/// The opposite of [`managed_comment`].
+pub fn feeder_of(comment: &str) -> Option<String> {
+    let digits = comment.split_once(MANAGED)?.1.strip_prefix(':')?.get(..FEEDER_DIGITS)?;
+    Some(digits.to_owned())
+}
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Kind {
@@ -64,6 +77,8 @@ pub struct Column {
     pub is_primary: bool,
     /// The column has the comment [`MANAGED`]: the sink has chosen its type, and not a user.
     pub is_managed: bool,
+    /// A hash of the connector and the source's table for which the sink has created the column.
+    pub feeder: Option<String>,
 }
 
 impl Column {
@@ -80,6 +95,7 @@ impl Column {
             has_default: false,
             is_primary: false,
             is_managed: false,
+            feeder: None,
         }
     }
 }

@@ -3,7 +3,7 @@
 use connect_api::{Error, Result};
 
 use super::evolution::Change;
-use crate::database::{Column, Connection, Dialect, MANAGED, TableName};
+use crate::database::{Column, Connection, Dialect, TableName, managed_comment};
 
 pub async fn statements(
     connection: &mut Connection,
@@ -38,12 +38,13 @@ fn mysql_definition(column: &Column, change: &Change, rest: &str) -> String {
     let Change::Type(wider) = change else {
         return format!("{}{}", column.type_name, rest.replacen(" NOT NULL", " NULL", 1));
     };
+    let comment = managed_comment(column.feeder.as_deref());
     // MySQL allows only an expression as the default of its long types.
     if wider == "longtext"
         && let Some((start, default)) = rest.split_once(" DEFAULT ")
-        && let Some(default) = default.strip_suffix(&format!(" COMMENT '{MANAGED}'"))
+        && let Some(default) = default.strip_suffix(&format!(" COMMENT '{comment}'"))
     {
-        return format!("{wider}{start} DEFAULT ({default}) COMMENT '{MANAGED}'");
+        return format!("{wider}{start} DEFAULT ({default}) COMMENT '{comment}'");
     }
     let is_unsigned = column.type_name.contains("unsigned") && wider.starts_with("decimal");
     format!("{wider}{}{rest}", if is_unsigned { " unsigned" } else { "" })
@@ -70,7 +71,7 @@ async fn rebuild(
         "SELECT sql FROM sqlite_schema WHERE tbl_name {is_table} AND sql NOT NULL ORDER BY type <> 'table', rowid"
     );
     let mut definitions = connection.texts(&query).await?.concat().into_iter();
-    let name = format!("{} /* {MANAGED} */", dialect.name(&column.name));
+    let name = format!("{} /* {} */", dialect.name(&column.name), managed_comment(column.feeder.as_deref()));
     let typed = format!("{name} {}", column.type_name);
     let (old, new) = match change {
         Change::Type(wider) => (typed, format!("{name} {wider}")),

@@ -11,7 +11,9 @@ use super::fields::Field;
 use super::plan::{self, Plan, Target};
 use super::settings::Settings;
 use super::{alter, types, widening};
-use crate::database::{Abilities, Column, Connection, Dialect, Kind, MANAGED, Script, Table, TableName};
+use crate::database::{
+    Abilities, Column, Connection, Dialect, Kind, Script, Table, TableName, managed_comment,
+};
 
 pub struct Ddl<'a> {
     pub settings: &'a Settings,
@@ -150,14 +152,6 @@ impl Ddl<'_> {
         }
         // Without a default, the old rows have no value even for a required field.
         let has_nulls = field.schema.default_value().is_none();
-        if !has_nulls && field.schema.is_optional() {
-            let place = format!("{}.{}", self.name, field.name);
-            let warning = format!(
-                "The existing rows get the default of the new column {place}. If the source added the column before \
-                 its default, they are null there. In that case, send them again, as with an incremental snapshot."
-            );
-            self.settings.health.report_incident(&format!("default of {place}"), warning);
-        }
         Ok(format!(
             "ALTER TABLE {} ADD {}{}",
             self.quoted(),
@@ -171,7 +165,8 @@ impl Ddl<'_> {
         if self.settings.dialect != Dialect::Postgres {
             return String::new();
         }
-        format!("; COMMENT ON COLUMN {}.{} IS '{MANAGED}'", self.quoted(), self.column_name(field))
+        let comment = managed_comment(field.feeder.as_deref());
+        format!("; COMMENT ON COLUMN {}.{} IS '{comment}'", self.quoted(), self.column_name(field))
     }
 
     fn definition(&self, abilities: &Abilities, field: &Field, has_nulls: bool) -> Result<String> {
@@ -180,10 +175,11 @@ impl Ddl<'_> {
         let required =
             if field.is_key || !(has_nulls || field.schema.is_optional()) { " NOT NULL" } else { "" };
         let name = self.column_name(field);
+        let comment = managed_comment(field.feeder.as_deref());
         let definition = match dialect {
             Dialect::Postgres => format!("{name} {type_name}{required}"),
-            Dialect::MySql => format!("{name} {type_name}{required} COMMENT '{MANAGED}'"),
-            Dialect::Sqlite => format!("{name} /* {MANAGED} */ {type_name}{required}"),
+            Dialect::MySql => format!("{name} {type_name}{required} COMMENT '{comment}'"),
+            Dialect::Sqlite => format!("{name} /* {comment} */ {type_name}{required}"),
         };
         let Some(default) = field.schema.default_value().filter(|_| !field.is_key) else {
             return Ok(definition);

@@ -1,8 +1,10 @@
 //! What a record asks the sink to do. Debezium's envelopes are opened here.
 
-use connect_api::{Error, Result, Schema, SinkRecord, Struct, Value, refusal};
+use connect_api::{Error, Loss, Result, Schema, SinkRecord, Struct, Value, refusal};
+use md5::{Digest, Md5};
 
-use super::settings::Settings;
+use super::settings::{KeyMode, Mode, Settings};
+use crate::database::{Dialect, FEEDER_DIGITS, write_hex};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Action {
@@ -49,7 +51,10 @@ impl<'a> Event<'a> {
                         return Err(refusal(what, "set truncate.enabled=true", "truncate.enabled=false"));
                     }
                     (Some("m"), _) => return Ok(None),
-                    (Some(_), row @ Value::Struct(after)) => {
+                    (Some(operation), row @ Value::Struct(after)) => {
+                        if operation == "u" {
+                            check_update(settings)?;
+                        }
                         Event { row, row_schema: Some(after.schema()), source, ..bare(Action::Write) }
                     }
                     _ => {
@@ -81,6 +86,20 @@ impl<'a> Event<'a> {
         Some(parts.collect::<Vec<_>>().join("."))
     }
 
+    /// A hash of the connector and the source's table, if the record is a whole row of one: a change event, also an
+    /// unwrapped one, or a record of the JDBC source. Other records may each fill a part of a row. Columns store it.
+    pub fn feeder(&self, settings: &Settings) -> Option<String> {
+        let name = self.row_schema?.name()?;
+        let topic = &*self.record.origin.partition.topic;
+        if self.source.is_none() && !name.ends_with(".Value") && !topic.ends_with(name) {
+            return None;
+        }
+        let connector = settings.config.originals().get("name").map_or("", String::as_str);
+        let mut digits = String::new();
+        write_hex(&Md5::digest([connector, topic, name].join("\0"))[..FEEDER_DIGITS / 2], &mut digits);
+        Some(digits)
+    }
+
     /// Replaces each `${source.field}`.
     pub fn fill(&self, format: &str) -> Result<String> {
         let mut parts = format.split("${source.");
@@ -94,6 +113,22 @@ impl<'a> Event<'a> {
             text.extend([value.ok_or_else(missing)?, rest]);
         }
         Ok(text)
+    }
+}
+
+/// Without a key, an update cannot find its row. The table may be a history, so the user must choose.
+fn check_update(settings: &Settings) -> Result<()> {
+    let is_whole_row_key = settings.key_mode == KeyMode::RecordValue && settings.key_fields.is_empty();
+    let what = "the record is an update, and without a key the table would keep the old row";
+    let keep = "give the table a primary key, and set insert.mode=upsert with primary.key.mode=record_key, or with \
+                record_value and primary.key.fields";
+    match settings.mode {
+        _ if settings.key_mode != KeyMode::None && !is_whole_row_key => Ok(()),
+        Mode::Insert if settings.config.is_set("insert.mode") => Ok(()),
+        Mode::Insert => Err(refusal(what, keep, "insert.mode=insert")),
+        // MySQL finds the row by the table's own key.
+        Mode::Upsert if settings.dialect == Dialect::MySql => Ok(()),
+        Mode::Upsert | Mode::Update => settings.health.check_loss(Loss::SkippedChanges, what, keep),
     }
 }
 

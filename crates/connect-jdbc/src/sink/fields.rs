@@ -31,6 +31,8 @@ pub struct Field {
     pub is_key: bool,
     /// The type in PostgreSQL of a box, a segment, a path or a polygon. Only a value tells it, and not the schema.
     pub shape: Option<&'static str>,
+    /// See [`Event::feeder`].
+    pub feeder: Option<String>,
     origin: Origin,
     replaces_null: bool,
 }
@@ -88,10 +90,12 @@ pub fn choose(settings: &Settings, event: &Event<'_>) -> Result<Vec<Field>> {
         }
         _ => {}
     }
+    let feeder = event.feeder(settings);
     let field = |(place, (name, schema, origin)): (usize, Part)| Field {
         form: form(settings, &name, &schema),
         is_key: place < key_count,
         shape: None,
+        feeder: feeder.clone(),
         replaces_null: settings.replaces_null || !schema.is_optional(),
         name,
         schema,

@@ -125,7 +125,14 @@ pub fn debezium() -> ConfigDef {
         .key(keys::url())
         .key(Key::string("connection.username").optional().high().doc("The user."))
         .key(keys::password())
-        .key(choice("insert.mode", &["insert", "upsert", "update"], "`insert`, `upsert` or `update`.").high())
+        .key(
+            choice(
+                "insert.mode",
+                &["insert", "upsert", "update"],
+                "`insert`, `upsert` or `update`. If unset, an update event without a primary key is refused.",
+            )
+            .high(),
+        )
         .key(choice("primary.key.mode", key_modes, key_mode).high())
         .key(list(
             "primary.key.fields",

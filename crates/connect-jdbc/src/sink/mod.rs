@@ -5,6 +5,7 @@
 //! `fit` decides whether a column keeps a value. `evolution` widens columns for schemas, and `widening` for values.
 
 mod alter;
+mod bad_times;
 mod collisions;
 mod commits;
 mod ddl;

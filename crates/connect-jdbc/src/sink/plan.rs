@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use connect_api::{Error, Result, Type, Value};
 
+use super::event::Event;
 use super::evolution;
 use super::fields::Field;
 use super::fit::{Capacity, Fit};
@@ -84,6 +85,8 @@ pub struct Plan {
     /// The primary key comes first.
     pub targets: Vec<Target>,
     key_count: usize,
+    /// The columns that the source's table no longer has. A changed row gets their defaults, as a new one does.
+    pub dropped: Vec<Column>,
     /// `INSERT INTO table (columns) VALUES `, and what follows the rows.
     pub head: String,
     pub tail: String,
@@ -95,7 +98,13 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub fn new(settings: &Settings, name: &TableName, table: &Table, fields: &[Field]) -> Result<Plan> {
+    pub fn new(
+        settings: &Settings,
+        name: &TableName,
+        table: &Table,
+        fields: &[Field],
+        event: &Event<'_>,
+    ) -> Result<Plan> {
         let (dialect, missing) = (settings.dialect, missing(settings, table, fields));
         if !missing.is_empty() {
             let key = settings.evolution_setting();
@@ -123,6 +132,7 @@ impl Plan {
             quoted: name.quoted(dialect),
             targets,
             key_count,
+            dropped: dropped(settings, table, fields, event),
             head: String::new(),
             tail: String::new(),
             similar_keys: None,
@@ -131,7 +141,10 @@ impl Plan {
         };
         plan.head = format!("{}VALUES ", plan.insert(dialect, plan.inserted()));
         if settings.mode == Mode::Upsert {
-            plan.tail = dialect.on_conflict(&names(plan.keys().iter()), &names(plan.updated()));
+            let dropped: Vec<String> = plan.dropped.iter().map(|column| dialect.name(&column.name)).collect();
+            let mut updated = names(plan.updated());
+            updated.extend(dropped.iter().map(String::as_str));
+            plan.tail = dialect.on_conflict(&names(plan.keys().iter()), &updated);
         }
         Ok(plan)
     }
@@ -160,6 +173,24 @@ impl Plan {
 /// The fields that have no column.
 pub fn missing<'a>(settings: &Settings, table: &Table, fields: &'a [Field]) -> Vec<&'a Field> {
     fields.iter().filter(|field| column_of(settings, table, field).is_none()).collect()
+}
+
+/// A record from before a column was added lacks it too, and then the default is its right value.
+fn dropped(settings: &Settings, table: &Table, fields: &[Field], event: &Event<'_>) -> Vec<Column> {
+    let feeder = event.feeder(settings);
+    // The user may have excluded a field, to fill its column in another way.
+    let in_row = event.row_schema.iter().flat_map(|schema| schema.fields()).map(|field| field.name.as_str());
+    let names = in_row.chain(fields.iter().map(|field| field.name.as_str()));
+    let present: Vec<usize> =
+        names.filter_map(|name| find_column(&table.columns, &settings.stored_name(name))).collect();
+    let mut dropped = Vec::new();
+    for (place, column) in table.columns.iter().enumerate() {
+        let is_own = feeder.is_some() && column.feeder == feeder && !column.is_primary && !column.is_computed;
+        if is_own && !present.contains(&place) && (column.is_nullable || column.has_default) {
+            dropped.push(column.clone());
+        }
+    }
+    dropped
 }
 
 fn column_of<'a>(settings: &Settings, table: &'a Table, field: &Field) -> Option<&'a Column> {

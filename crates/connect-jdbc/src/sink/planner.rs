@@ -175,7 +175,7 @@ async fn make(
                 check_type(settings, &table)?;
                 settings.routes.borrow_mut().note_columns(settings, &name, &table);
                 let ddl = Ddl { settings, connection, name: &name };
-                let (plan, has_evolved) = for_table(ddl, &table, &fields, is_write).await?;
+                let (plan, has_evolved) = for_table(ddl, &table, &fields, event).await?;
                 Ok((Some(plan), changes || has_evolved))
             }
             None if settings.creates && !is_write => Ok((None, false)),
@@ -193,13 +193,14 @@ async fn for_table(
     mut ddl: Ddl<'_>,
     table: &Table,
     fields: &[Field],
-    is_write: bool,
+    event: &Event<'_>,
 ) -> Result<(Plan, bool)> {
+    let is_write = event.action == Action::Write;
     let settings = ddl.settings;
-    let mut plan = Plan::new(settings, ddl.name, table, fields)?;
+    let mut plan = Plan::new(settings, ddl.name, table, fields, event)?;
     let has_evolved = settings.widens && ddl.evolve(table, &plan, is_write).await?;
     if has_evolved && let Some(table) = ddl.connection.table(ddl.name).await? {
-        plan = Plan::new(settings, ddl.name, &table, fields)?;
+        plan = Plan::new(settings, ddl.name, &table, fields, event)?;
     }
     if is_write && settings.mode == Mode::Upsert {
         key_guard::install(&mut plan, settings, ddl.connection).await?;

@@ -179,11 +179,25 @@ impl Statements {
             self.pair(event, target)?;
         }
         if !is_first {
+            self.reset_dropped(plan);
             self.condition(event, plan)?;
             self.script.end_statement();
             self.expect_unique(1);
         }
         Ok(())
+    }
+
+    fn reset_dropped(&mut self, plan: &Plan) {
+        let dialect = self.settings.dialect;
+        for column in &plan.dropped {
+            let value = match (dialect, column.has_default) {
+                // SQLite's `UPDATE` has no word for the default.
+                (Dialect::Sqlite, true) => continue,
+                (_, true) => "=DEFAULT",
+                (_, false) => "=NULL",
+            };
+            self.script.text.extend([",", &dialect.name(&column.name), value]);
+        }
     }
 
     /// Leaves out the columns that the event does not know. An upsert cannot do that: it fails on a required column

@@ -15,7 +15,7 @@ use super::plan::Plan;
 use super::planner::Planner;
 use super::settings::Settings;
 use super::statements::Statements;
-use super::{key_guard, widening};
+use super::{bad_times, key_guard, widening};
 use crate::database::{Connection, Dialect, Purpose};
 
 type Step<'a> = (Event<'a>, Rc<Plan>);
@@ -181,6 +181,7 @@ impl Writer {
 
     /// Adds the likely cause to the reason for which a row is refused.
     fn explained(&self, mut error: Error, event: &Event<'_>, plan: &Plan) -> Error {
+        error = bad_times::explained(error, &self.settings, event, plan);
         // PostgreSQL does not say which value is too long or too large.
         if let Some(target) = widening::too_narrow(&self.settings, plan, event, &mut String::new()) {
             error = error.context(format_args!("the column {} is too narrow", target.column.name));

@@ -75,7 +75,7 @@ pub struct Cursor {
     offset_minutes: Option<i32>,
     /// The places of the columns in a row.
     timestamps: Vec<usize>,
-    incrementing: Option<usize>,
+    pub incrementing: Option<usize>,
     /// The same as SQL.
     timestamp_sql: String,
     incrementing_sql: String,

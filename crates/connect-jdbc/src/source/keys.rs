@@ -20,7 +20,7 @@ const GRANULARITIES: &[&str] = &[
 
 pub fn own() -> ConfigDef {
     let granularity = "Timestamps as Connect's type in milliseconds, or `micros_` or `nanos_` with `long`, `string` or \
-        `iso_datetime_string`. If unset, a new incremental source sends finer times as ISO text.";
+        `iso_datetime_string`. If unset, a source without an offset sends finer times as ISO text.";
     let mapping =
         "`precision_only`, `best_fit` and `best_fit_eager_double` turn `NUMERIC` into integers or doubles.";
     let retries =

@@ -6,6 +6,7 @@ mod delay;
 mod discovery;
 pub(crate) mod keys;
 mod reader;
+mod row_key;
 mod settings;
 mod task;
 mod transactions;

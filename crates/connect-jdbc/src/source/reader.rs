@@ -14,6 +14,7 @@ use tokio::time::Instant;
 use super::audit::{Audit, Window, check_loss};
 use super::cursor::{Cursor, Place, Range};
 use super::delay::{Samples, ZoneLag};
+use super::row_key::RowKey;
 use super::settings::{Settings, row_limit};
 use super::transactions::Transactions;
 use super::values::Change;
@@ -56,6 +57,7 @@ pub struct Reader {
     new_mark: Option<SourcePartition>,
     /// The names of the columns in the last round.
     column_names: Option<Vec<String>>,
+    pub row_key: RowKey,
     transactions: Transactions,
     samples: Samples,
     zone_lag: ZoneLag,
@@ -97,8 +99,7 @@ impl Reader {
         let column_names =
             columns.and_then(|offset| serde_json::from_str(offset.get("names")?.as_str()?).ok());
         let is_marked = context.offsets.get(&mark).await?.is_some();
-        let is_new = offset.is_none() && settings.may_send_times_as_text();
-        let keeps_micros = (is_marked || is_new) && !settings.accepts_cut_times();
+        let keeps_micros = (is_marked || offset.is_none()) && !settings.accepts_cut_times();
         Ok(Reader {
             topic: format!(
                 "{}{}",
@@ -120,8 +121,9 @@ impl Reader {
                 found.incrementing.is_some()
             },
             keeps_micros,
-            new_mark: (keeps_micros && !is_marked).then_some(mark),
+            new_mark: (keeps_micros && !is_marked && !settings.is_bulk()).then_some(mark),
             column_names,
+            row_key: RowKey::default(),
             transactions: Transactions::default(),
             samples: Samples::default(),
             zone_lag: ZoneLag::default(),
@@ -220,6 +222,7 @@ impl Reader {
         let needs_columns = !settings.is_bulk() || connection.dialect() == Dialect::Sqlite;
         let known = if needs_columns { self.describe(settings, connection).await? } else { Vec::new() };
         let cursor = self.cursor(settings, connection, &known)?;
+        self.row_key.find(settings, self.table.as_ref(), cursor.as_ref(), &known, connection).await?;
         let mut suffix = settings.config.string("query.suffix");
         let query = match &cursor {
             Some(cursor) => {

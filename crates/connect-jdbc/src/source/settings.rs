@@ -86,15 +86,6 @@ impl Settings {
         self.config.is_set("timestamp.granularity") && matches!(self.rules.granularity, Granularity::Logical)
     }
 
-    /// Whether a table without an offset may get times as text. The mode `bulk` stores no offset, so it cannot tell
-    /// whether its topic has readers. The transforms that convert times expect Connect's types.
-    pub fn may_send_times_as_text(&self) -> bool {
-        let converts = |(key, class): (&String, &String)| {
-            key.ends_with(".type") && ["TimestampConverter", "Cast$"].iter().any(|name| class.contains(name))
-        };
-        !self.is_bulk() && !self.config.with_prefix("transforms.").iter().any(converts)
-    }
-
     /// Whether the driver's parameter asks for null in place of MySQL's zero dates.
     pub fn accepts_zero_dates(&self) -> bool {
         let name = "zeroDateTimeBehavior";

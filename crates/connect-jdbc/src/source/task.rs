@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use connect_api::{Config, Error, Health, Result, SourceContext, SourceRecord, SourceTask};
+use connect_api::{Config, Error, Health, Record, Result, SourceContext, SourceRecord, SourceTask};
 use tokio::time::{Instant, sleep_until};
 
 use super::reader::{Reader, Round};
@@ -64,6 +64,10 @@ impl SourceTask for Task {
         self.error =
             self.read(connection, &mut records).await.err().map(|error| self.after_query_error(error));
         Ok(records)
+    }
+
+    fn row_hash(&self, record: &Record) -> Option<u32> {
+        self.readers.first()?.row_key.hash(record)
     }
 
     async fn stop(&mut self) {

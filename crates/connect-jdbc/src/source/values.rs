@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use connect_api::exact::is_f64;
+use connect_api::java::{LEGACY_CALENDAR, ZONE_OFFSET_MS};
 use connect_api::{Decimal, Error, Loss, Result, Schema, SchemaBuilder, Str, Struct, Type, Value};
 use connect_db_connections::postgres::{array, bytea};
 
@@ -35,7 +36,7 @@ impl Change {
             Change::CutTimestamp => (
                 Loss::Rounding,
                 "a timestamp is cut to milliseconds",
-                "set timestamp.granularity=micros_long",
+                "set timestamp.granularity=micros_long, and timestamp.fields.list in a JDBC sink",
             ),
             Change::CutTime => (Loss::Rounding, "a time of day is cut to milliseconds", CAST),
             Change::SkippedTime => (
@@ -143,11 +144,19 @@ impl Rules {
             (Kind::Bits(_), _) if self.dialect == Dialect::MySql => Type::Bytes,
             (Kind::Binary(_), _) => Type::Bytes,
             (Kind::Date, _) => return SchemaBuilder::date(),
-            (Kind::Time, _) if is_fine => return iso_text("IsoTime"),
+            (Kind::Time, _) if is_fine => {
+                return match self.calendar.wall(0) / 1000 {
+                    0 => iso_text("IsoTime"),
+                    offset_ms => iso_text("IsoTime").parameter(ZONE_OFFSET_MS, offset_ms.to_string()),
+                };
+            }
             (Kind::Time, _) => return SchemaBuilder::time(),
             // It is an instant like Connect's type, so a sink moves both to its zone alike.
             (Kind::Timestamp { is_instant, .. }, Granularity::Logical) if is_fine => {
-                let field = iso_text("ZonedTimestamp");
+                let mut field = iso_text("ZonedTimestamp");
+                if self.calendar.is_hybrid {
+                    field = field.parameter(LEGACY_CALENDAR, "true");
+                }
                 return if *is_instant { field } else { field.parameter(WITHOUT_ZONE, "true") };
             }
             (Kind::Timestamp { .. }, Granularity::Logical) => return SchemaBuilder::timestamp(),

@@ -377,7 +377,7 @@ fn the_sink_refuses_to_cut_nanoseconds_and_to_respell_a_key_of_sqlite() -> Resul
 }
 
 #[test]
-fn a_delete_among_several_topics_and_a_guessed_default_are_reported() -> Result<()> {
+fn only_a_delete_among_several_topics_is_reported() -> Result<()> {
     let config = [
         ("collection.name.format", "t"),
         ("schema.evolution", "basic"),
@@ -389,13 +389,77 @@ fn a_delete_among_several_topics_and_a_guessed_default_are_reported() -> Result<
         for (second, expected) in [
             (change("a", "x", "d"), None),
             (change("b", "x", "d"), Some("no common order")),
-            (record(2, Some("x")), Some("get the default")),
+            (record(2, Some("x")), None),
         ] {
             let file = File::new("");
             let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&config)).await?;
             sink.put([change("a", "x", "c").with_key(1), second.with_key(2)]).await?;
             let warnings = sink.warnings().concat();
             assert!(expected.map_or(warnings.is_empty(), |part| warnings.contains(part)), "{warnings}");
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn an_update_without_a_key_is_refused_until_the_user_chooses() -> Result<()> {
+    let whole_row = [("insert.mode", "upsert"), ("primary.key.mode", "record_value")];
+    let cases: [(&[(&str, &str)], _); 4] = [
+        (&[], Some("set insert.mode=insert.")),
+        (&whole_row, Some("skipped-changes")),
+        (&[("insert.mode", "insert")], None),
+        (&[("primary.key.mode", "kafka")], None),
+    ];
+    run(async {
+        for (keys, refusal) in cases {
+            let file = File::new("");
+            let config = file.config(&[keys, &[("schema.evolution", "basic")]].concat());
+            let mut sink = SinkTest::start::<DebeziumSink>(&config).await?;
+            sink.put([change("a", "x", "c")]).await?;
+            let outcome = sink.put([change("a", "x", "u")]).await;
+            match refusal {
+                Some(words) => assert!(outcome.unwrap_err().message().contains(words), "{words}"),
+                None => outcome?,
+            }
+            assert_eq!(file.rows("SELECT id FROM a").len(), if refusal.is_some() { 1 } else { 2 });
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn a_changed_row_loses_only_the_value_that_its_own_table_has_dropped() -> Result<()> {
+    let row = |name: &str, field: &str, id: i32| {
+        let schema = SchemaBuilder::structure().name(name).field("id", Type::Int32).field(field, Type::Int32);
+        Record::new("t".into(), Struct::from_values(schema.build(), vec![id.into(), 7i32.into()]))
+    };
+    let cases = [
+        ("s.t.Value", "s.t.Value", Null),
+        ("t", "t", Null),
+        ("s.t.Value", "s.other.Value", Integer(7)),
+        ("Event", "Event", Integer(7)),
+    ];
+    let config = [
+        ("insert.mode", "upsert"),
+        ("primary.key.mode", "record_value"),
+        ("primary.key.fields", "id"),
+        ("schema.evolution", "basic"),
+    ];
+    run(async {
+        for (first, second, expected) in cases {
+            let file = File::new("");
+            let mut sink = SinkTest::start::<DebeziumSink>(&file.config(&config)).await?;
+            sink.put([row(first, "old", 1), row(first, "old", 2)]).await?;
+            sink.commit().await?;
+            file.connection.execute_batch("ALTER TABLE t ADD own; UPDATE t SET own = 5").unwrap();
+            sink.crash().await?;
+            sink.put([row(second, "new", 1)]).await?;
+            let rows = file.rows("SELECT old, new, own FROM t ORDER BY id");
+            assert_eq!(
+                rows,
+                [[expected, Integer(7), Integer(5)], [Integer(7), Null, Integer(5)]],
+                "{second}"
+            );
         }
         Ok(())
     })

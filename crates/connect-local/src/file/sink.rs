@@ -6,8 +6,8 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 
 use connect_api::{
-    Config, ConfigDef, Error, Health, KAFKA_VERSION, Key, Loss, Result, SinkConnector, SinkContext,
-    SinkOffsetChanges, SinkRecord, SinkTask, Value, values,
+    Config, ConfigDef, Error, Health, KAFKA_VERSION, Key, Result, SinkConnector, SinkContext,
+    SinkOffsetChanges, SinkRecord, SinkTask, Value,
 };
 use connect_converters::times;
 
@@ -70,13 +70,7 @@ impl SinkTask for FileSinkTask {
         for record in records {
             match &record.record.value.value {
                 Value::String(text) => self.buffer.extend_from_slice(text.as_bytes_ref()),
-                other
-                    if values::has_milliseconds(other)
-                        && !self.health.accepted_losses().contains(Loss::Rounding) =>
-                {
-                    self.buffer.extend(times::text_with_milliseconds(other).bytes());
-                }
-                other => write!(self.buffer, "{other}")?,
+                other => self.buffer.extend(times::text(other, &self.health).bytes()),
             }
             self.buffer.push(b'\n');
         }

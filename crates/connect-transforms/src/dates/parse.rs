@@ -38,13 +38,14 @@ const ZONES: [(&str, i64); 24] = [
 impl DateFormat {
     /// Milliseconds since 1970, or `None` if the text does not match.
     pub fn parse(&self, text: &str) -> Option<i64> {
-        self.parse_checked(text).map(|(time_ms, _)| time_ms)
+        self.parse_checked(text).map(|(time_ms, ..)| time_ms)
     }
 
-    /// Also tells whether the time is what the text says, as far as the pattern reads it: no field has carried over, the
-    /// fraction is unambiguous, and no offset from UTC is ignored.
-    pub fn parse_checked(&self, text: &str) -> Option<(i64, bool)> {
+    /// Also gives the nanoseconds beyond the milliseconds, and whether the time is what the text says, as far as the
+    /// pattern reads it: no field has carried over, the fraction is unambiguous, and no offset from UTC is ignored.
+    pub fn parse_checked(&self, text: &str) -> Option<(i64, i64, bool)> {
         let mut is_exact = true;
+        let mut finer_nanos = 0;
         let (mut input, mut fields) = (Input(text), Fields::default());
         let century_start = date_at(self.century_start_ms).0;
         // The year in which the century starts is also the one in which it ends.
@@ -62,6 +63,8 @@ impl DateFormat {
                 Piece::Field('S', _)
                     if is_fraction && input.next_digits().trim_start_matches('0').len() > 3 =>
                 {
+                    let finer = input.next_digits().bytes().chain([b'0'; 9]).take(9).skip(3);
+                    finer_nanos = finer.fold(0, |sum, digit| sum * 10 + i64::from(digit - b'0'));
                     fields.set(Field::Millisecond, input.fraction(input.next_digits().len())?);
                 }
                 Piece::Field(letter, count) if is_numeric(letter, count) => {
@@ -90,7 +93,7 @@ impl DateFormat {
         if self.is_strict && !(is_exact && input.0.is_empty()) {
             return None;
         }
-        (input.0.len() < text.len()).then(|| (fields.time_ms(), is_exact))
+        (input.0.len() < text.len()).then(|| (fields.time_ms(), finer_nanos, is_exact))
     }
 }
 

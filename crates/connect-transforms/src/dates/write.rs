@@ -4,25 +4,37 @@ use super::calendar::{date_at, week_since, week_year, weekday, year_start};
 use super::{DAY_MS, DateFormat, MONTHS, Piece, UTC_IN_WORDS, WEEKDAYS, is_numeric};
 
 impl DateFormat {
-    /// Whether the text has a fraction of a second that only Java reads correctly, such as `.000123` for 123 ms.
+    /// Whether the text has a fraction of a second that only Java reads correctly, such as `.5` for 5 ms.
     pub fn distorts_fraction(&self, time_ms: i64) -> bool {
-        let millis = time_ms.rem_euclid(1000);
-        millis != 0
-            && self.pieces.windows(3).any(|pieces| match *pieces {
-                [Piece::Field('s', _), Piece::Literal('.' | ','), Piece::Field('S', count)] => {
-                    count > 3 || (count < 3 && millis < 100)
-                }
-                _ => false,
-            })
+        (1..100).contains(&time_ms.rem_euclid(1000))
+            && (0..self.pieces.len()).any(|index| matches!(self.fraction_digits(index), Some(..3)))
+    }
+
+    /// The number of letters, if this piece is the fraction after the seconds.
+    fn fraction_digits(&self, index: usize) -> Option<usize> {
+        match self.pieces[..=index] {
+            [.., Piece::Field('s', _), Piece::Literal('.' | ','), Piece::Field('S', count)] => Some(count),
+            _ => None,
+        }
     }
 
     /// The text for milliseconds since 1970.
     pub fn format(&self, time_ms: i64) -> String {
+        self.format_with(time_ms, None)
+    }
+
+    /// With the nanoseconds beyond `time_ms`, `ss.SSSSSS` is a true fraction. Java writes `.000123` for 123 ms.
+    pub fn format_with(&self, time_ms: i64, finer_nanos: Option<i64>) -> String {
         let day = time_ms.div_euclid(DAY_MS);
         let (year, month, day_of_month) = date_at(time_ms);
         let moment = Moment { day, year, month, day_of_month, ms: time_ms.rem_euclid(DAY_MS) };
         let mut text = String::new();
-        for piece in &self.pieces {
+        for (index, piece) in self.pieces.iter().enumerate() {
+            if let (Some(finer), Some(count @ 4..)) = (finer_nanos, self.fraction_digits(index)) {
+                let digits = format!("{:03}{finer:06}", moment.ms % 1000);
+                text.extend(digits.chars().chain(std::iter::repeat('0')).take(count));
+                continue;
+            }
             match *piece {
                 Piece::Literal(literal) => text.push(literal),
                 Piece::Field(letter, count) if is_numeric(letter, count) => {

@@ -117,10 +117,11 @@ fn a_time_that_would_be_misread_is_refused() {
     let micros = "unix.precision=microseconds";
     for (key, json, expected, refusal) in [
         (micros, "5000", "5000", ""),
-        (micros, "5001", "5000", ""),
+        (micros, "5001", "5001", ""),
         ("format=ss.SSS", r#""01.023Z""#, "1023", ""),
         ("format=ss.SSSSSS", r#""01.123000""#, "1123", ""),
-        ("format=ss.SSSSSS", r#""01.123456""#, "1123", ""),
+        ("format=ss.SSSSSS", r#""01.123456""#, "1123", "to milliseconds"),
+        ("format=ss.SSSSSS unix.precision=microseconds", r#""01.123456""#, "1123456", ""),
         ("format=ss.SSS", r#""01.5""#, "1005", "as another time"),
         ("format=mm:ss", r#""00:01.5+02:00""#, "1000", "as another time"),
         ("format=mm:ss", r#""00:01.5+00:00""#, "1000", ""),
@@ -208,7 +209,7 @@ fn a_literal_header_keeps_its_zeros() {
 #[test]
 fn a_fraction_that_only_java_reads_is_refused() {
     for (fraction, time, expected, refusal) in [
-        ("SSSSSS", "1123", "01.000123", "misleading"),
+        ("SSSSSS", "1123", "01.123000", ""),
         ("SSSSSS", "1000", "01.000000", ""),
         ("S", "1005", "01.5", "misleading"),
         ("S", "1123", "01.123", ""),
@@ -230,6 +231,50 @@ fn the_pattern_of_a_result_need_not_fit_a_typed_text() {
     let row = Struct::from_values(schema, vec!["2026-01-31T09:30:00.123456Z".into()]);
     let setup = "TimestampConverter$Value field=at target.type=string format=dd.MM.yyyy";
     check(setup, &Record::new("t".into(), row), "31.01.2026", "");
+}
+
+#[test]
+fn a_fine_time_keeps_its_digits_or_is_refused() {
+    let typed = |name: &str, value: Value| {
+        let schema = SchemaBuilder::new(value.kind().unwrap()).name(format!("io.debezium.time.{name}"));
+        Record::new("t".into(), Data::new(schema.build(), value))
+    };
+    let text = typed("ZonedTimestamp", "1970-01-01T00:00:01.123456Z".into());
+    for record in
+        [&text, &typed("MicroTimestamp", 1_123_456i64.into()), &typed("IsoTime", "00:00:01.123456Z".into())]
+    {
+        for (keys, expected, refusal) in [
+            ("Timestamp format=yyyy", "1123", "to milliseconds"),
+            ("Time", "1123", "to milliseconds"),
+            ("Date", "0", ""),
+            ("unix unix.precision=microseconds", "1123456", ""),
+            ("string format=ss.SSSSSS", "01.123456", ""),
+            ("string format=ss.SSS", "01.123\"", ""),
+        ] {
+            check(&format!("TimestampConverter$Value target.type={keys}"), record, expected, refusal);
+        }
+    }
+    check("TimestampConverter$Value target.type=unix", &text, "1123", "to milliseconds");
+    check("Cast$Value spec=int64", &text, "1123", "to milliseconds");
+    check("Cast$Value spec=string", &text, "01.123456Z", "");
+}
+
+#[test]
+fn a_text_of_the_jdbc_source_converts_as_connects_type_would() {
+    use connect_api::java::{LEGACY_CALENDAR, ZONE_OFFSET_MS};
+    for (name, (key, value), text, millis) in [
+        ("ZonedTimestamp", (LEGACY_CALENDAR, "true"), "0001-01-01T00:00:00Z", "-62135769600000"),
+        ("ZonedTimestamp", ("", ""), "0001-01-01T00:00:00Z", "-62135596800000"),
+        ("ZonedTimestamp", (LEGACY_CALENDAR, "true"), "9999-12-31T23:59:59Z", "253402300799000"),
+        ("ZonedTimestamp", ("", ""), "infinity", "9223372036825200000"),
+        ("IsoTime", (ZONE_OFFSET_MS, "3600000"), "00:30:00Z", "84600000"),
+        ("IsoTime", ("", ""), "24:00:00Z", "86400000"),
+    ] {
+        let schema = SchemaBuilder::new(Type::String).name(format!("io.debezium.time.{name}"));
+        let record = Record::new("t".into(), Data::new(schema.parameter(key, value).build(), text));
+        check("Cast$Value spec=int64", &record, millis, "");
+        check("TimestampConverter$Value target.type=unix", &record, millis, "");
+    }
 }
 
 #[test]

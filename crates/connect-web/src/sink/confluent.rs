@@ -1,6 +1,6 @@
 //! The keys of Confluent's HTTP sink.
 
-use connect_api::{AcceptedLosses, Config, ConfigDef, ConfigError, Key, Loss, Regex};
+use connect_api::{Config, ConfigDef, ConfigError, Key, Regex};
 use http_client::http::Method;
 
 use super::plan::{ANSWER_BYTES_MAX, Format, Frame, Plan, converter, decimal_format, untrimmed};
@@ -67,8 +67,7 @@ pub fn read(config: &Config) -> Result<Plan, ConfigError> {
     let (url, server) = Template::of_url(URL, config.string(URL))?;
     let format = match &*word(config, "request.body.format") {
         "json" => Format::Json,
-        _ if AcceptedLosses::of(config.originals()).contains(Loss::Rounding) => Format::Text,
-        _ => Format::ExactText,
+        _ => Format::Text,
     };
     let mut headers = confluent::headers(config, ["headers", "sensitive.headers"], "header.separator")?;
     if !headers.iter().any(|(name, _)| name == "content-type") {

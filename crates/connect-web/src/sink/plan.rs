@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use connect_api::{Bytes, Config, ConfigError, Error, Key, Properties, Record, Regex, Result, Value};
+use connect_api::{Bytes, Config, ConfigError, Error, Health, Key, Properties, Record, Regex, Result, Value};
 use connect_converters::{JsonConverter, times};
 use http_client::http::Method;
 use url::Url;
@@ -18,10 +18,8 @@ pub const ANSWER_BYTES_MAX: u64 = 256 << 10;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Format {
-    /// Java's `toString`. Bytes stay as they are.
+    /// Java's `toString`, with the milliseconds of times. Bytes stay as they are.
     Text,
-    /// The same, but times keep their milliseconds.
-    ExactText,
     Json,
     /// Strings and bytes stay as they are, and all else becomes JSON.
     TextOrJson,
@@ -66,7 +64,7 @@ pub struct Head {
 
 impl Plan {
     /// Where the record goes, and its part of the body. A tombstone becomes a DELETE.
-    pub fn piece(&mut self, record: &Record) -> Result<(Head, Bytes)> {
+    pub fn piece(&mut self, record: &Record, health: &Health) -> Result<(Head, Bytes)> {
         let is_delete = record.value.value.is_null();
         if is_delete && self.on_null.as_deref() != Some("delete") {
             return Err(match self.on_null {
@@ -87,17 +85,14 @@ impl Plan {
             headers: self.headers.fill(|name| variable(record, name))?,
             batch_key: self.batch_key.fill(|name| Ok(variable(record, name).unwrap_or_default()))?,
         };
-        Ok((head, if is_delete { Bytes::new() } else { self.body(record)? }))
+        Ok((head, if is_delete { Bytes::new() } else { self.body(record, health)? }))
     }
 
-    fn body(&mut self, record: &Record) -> Result<Bytes> {
+    fn body(&mut self, record: &Record, health: &Health) -> Result<Bytes> {
         let mut body = match (&record.value.value, self.format) {
-            (Value::Bytes(bytes), Format::Text | Format::ExactText | Format::TextOrJson) => bytes.clone(),
-            (Value::String(text), Format::Text | Format::ExactText | Format::TextOrJson) => {
-                text.as_bytes_ref().clone()
-            }
-            (value, Format::ExactText) => times::text_with_milliseconds(value).into(),
-            (value, Format::Text) => value.to_string().into(),
+            (Value::Bytes(bytes), Format::Text | Format::TextOrJson) => bytes.clone(),
+            (Value::String(text), Format::Text | Format::TextOrJson) => text.as_bytes_ref().clone(),
+            (value, Format::Text) => times::text(value, health).into(),
             _ => Bytes::copy_from_slice(self.converter.to_json(&record.value)?.unwrap_or_default()),
         };
         for (pattern, replacement) in &self.replacements {

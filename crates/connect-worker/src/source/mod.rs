@@ -172,6 +172,7 @@ impl<'a> Source<'a> {
     ) -> Result<Option<TransactionEnd>> {
         let (now, is_transactional) = (now_ms(), matches!(target, Target::Transaction(_)));
         while let Some(SourceRecord { mut record, mut position, transaction_end }) = self.polled.next() {
+            let row_hash = record.as_ref().and_then(|record| self.task.row_hash(record));
             let encoded = match &mut record {
                 Some(record) => self.encode(record, position.as_ref(), counts).await?,
                 None => None,
@@ -179,7 +180,7 @@ impl<'a> Source<'a> {
             if let (Some(record), Some((encoded, size))) = (&record, &encoded) {
                 let timestamp = record.timestamp.unwrap_or(now);
                 loop {
-                    match self.output.place(record, encoded) {
+                    match self.output.place(record, encoded, row_hash) {
                         None => Box::pin(self.output.prepare(record, target)).await?,
                         Some(_)
                             if encoded.key.is_none() && self.output.compaction.must_check(&record.topic) =>
