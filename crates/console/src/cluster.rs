@@ -33,7 +33,7 @@ mod topic;
 mod topic_changes;
 mod topics;
 mod transactions;
-mod watch;
+pub(crate) mod watch;
 
 use gateway::{Routes, routes};
 

@@ -15,7 +15,7 @@ pub enum Error {
 }
 
 impl Error {
-    pub(crate) fn input(text: impl ToString) -> Error {
+    pub fn input(text: impl ToString) -> Error {
         Error::Input(text.to_string())
     }
 
@@ -23,7 +23,8 @@ impl Error {
         self.within(&format!("line {line}"))
     }
 
-    pub(crate) fn within(mut self, place: &str) -> Error {
+    /// Puts the place of the error before its text.
+    pub fn within(mut self, place: &str) -> Error {
         if let Error::Input(text) | Error::Schema(text) | Error::TooLarge(text) = &mut self {
             *text = format!("{place}: {text}");
         }

@@ -2,14 +2,14 @@
 
 use std::io::Cursor;
 
-use barnabas_schema_client::Format;
+use barnabas_schema_client::{Format, Schema};
 use bytes::Bytes;
 use client::{Header, ProducerRecord};
 use serde_json::Value;
 use testkit::fuzzing::{STRANGE, each_seed, mutate, mutate_text, peak_of, pick, random_bytes};
 
-use crate::Warnings;
 use crate::tests::{AVRO, Setup};
+use crate::{Edit, Warnings};
 
 fn json_of(record: &ProducerRecord) -> Value {
     serde_json::from_slice(record.value.as_ref().unwrap()).unwrap()
@@ -60,7 +60,10 @@ fn tables_of_another_writer_keep_all_rows_and_cells() {
             expected.push(Value::from_iter(names.iter().copied().zip(cells)));
         }
         let file = String::from_utf8(writer.into_inner().unwrap()).unwrap();
-        let (records, _) = Setup::of("csv").with("header_line", 1).read(&file).unwrap();
+        // With tabs that are not named, backslashes may be MySQL's escapes.
+        let named = (delimiter == b'\t').then_some("\t");
+        let (records, _) =
+            Setup::of("csv").with("header_line", 1).with("delimiter", named).read(&file).unwrap();
         assert_eq!(records.iter().map(json_of).collect::<Vec<_>>(), expected, "{file:?}");
     });
 }
@@ -79,7 +82,8 @@ fn damaged_json_gives_an_error_or_the_values_of_the_file() {
 #[test]
 fn damaged_files_give_an_error_or_records_that_fit_the_schema() {
     let setup = Setup::of("csv").schema("t-value", Format::Avro, AVRO);
-    let table = "sep=;\r\nn;s;l;at;f\r\n1.0;\"é\n\"\"\";[];1767225600.5;1.2345678e3\r\n2;b;;2026-01-01 00:00:00+01;\r\n";
+    let table =
+        "sep=;\r\nn;s;l;at;f\r\n1.0;\"é\n\"\"\";[];1767225600.5;1.2345678e3\r\n2;b;;2026/1/1 0:00 +01;\r\n";
     let dump = setup.dump(&setup.read(table).unwrap().0[0]);
     each_seed(300, |random| {
         let (format, text) =
@@ -89,8 +93,42 @@ fn damaged_files_give_an_error_or_records_that_fit_the_schema() {
         } else {
             mutate_text(text, STRANGE, random)
         };
+        let local = setup.with("decimal_separator", ".").with("date_order", "dmy");
+        let setup = if format == "csv" && random.one_in(2) { &local } else { &setup };
         for record in setup.with("format", format).read(bytes).unwrap_or_default().0 {
             assert!(record.value.is_none() || setup.dump(&record).contains("fingerprint"));
+        }
+    });
+}
+
+#[test]
+fn an_edit_of_any_protobuf_message_keeps_the_other_bytes() {
+    let text =
+        "syntax = 'proto2'; message M { optional string s = 1; repeated M list = 2; map<int32, M> by = 3;
+        optional group G = 4 { optional M m = 5; } optional sint64 n = 6; }";
+    let schema = Schema::parse(Format::Protobuf, text, &[]).unwrap();
+    let sample =
+        b"\x0a\x01a\x12\x05\x0a\x01b\x48\x01\x1a\x06\x08\x00\x12\x02\x48\x02\x23\x2a\x02\x48\x03\x24\x48\x04";
+    each_seed(500, |random| {
+        let original = mutate(sample, random);
+        let Ok(mut value) = schema.decode_readable(&original, &[]) else { return };
+        let edit = |value: &Value| {
+            Edit { schema: &schema, message: &[], original: &original, json: &value.to_string() }
+                .encode(&Warnings::new(drop))
+                .ok()
+        };
+        assert_eq!(edit(&value).as_ref(), Some(&original));
+        // The decoder accepts a map with a wrong wire type, whose edit is refused.
+        let may_refuse = original.iter().any(|byte| matches!(byte, 0x18 | 0x19 | 0x1b..=0x1d));
+        if value.get("n").is_none() {
+            value["n"] = 1.into();
+            let expected = [&original[..], b"\x30\x02"].concat();
+            assert!(edit(&value).map_or(may_refuse, |bytes| bytes == expected), "{original:02x?}");
+        }
+        if let Some(inner) = value.pointer_mut(pick::<&str>(&["/list/0", "/by/0", "/g/m"], random)) {
+            inner["s"] = "edited".into();
+            let is_right = |bytes: Vec<u8>| schema.decode_readable(&bytes, &[]).unwrap() == value;
+            assert!(edit(&value).map_or(may_refuse, is_right), "{original:02x?}");
         }
     });
 }

@@ -2,6 +2,7 @@
 
 use std::io::{Read, Seek};
 
+use barnabas_schema_client::wire::{KEY_HEADER, VALUE_HEADER};
 use bytes::Bytes;
 use client::{Header, ProducerRecord};
 
@@ -132,11 +133,18 @@ impl Import {
             }
             (_, bytes) => Ok(bytes),
         };
-        Ok(ProducerRecord {
+        let mut record = ProducerRecord {
             key: encode(&self.schemas.key, key).map_err(|error| error.within("the key"))?,
             value: encode(&self.schemas.value, value.map(Bytes::from))?,
             ..self.template.clone()
-        })
+        };
+        // Readers would prefer such a header to the new id.
+        record.headers.retain(|header| match header.key.as_str() {
+            KEY_HEADER => self.schemas.key.is_none(),
+            VALUE_HEADER => self.schemas.value.is_none(),
+            _ => true,
+        });
+        Ok(record)
     }
 }
 
@@ -169,6 +177,7 @@ impl<'a> Pass<'a> {
         let import = self.import;
         let options = &import.plan.options;
         let mut first_line = Vec::new();
+        let mut first_empty = None;
         while let Some((line, mut bytes)) = next()? {
             if line == 1 && (bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff")) {
                 return Err(Error::input("this is UTF-16. Give it with --file"));
@@ -183,9 +192,17 @@ impl<'a> Pass<'a> {
             if line == 2 && options.key_separator.is_none() {
                 sniff::warn_of_table(&std::mem::take(&mut first_line), &bytes, &import.warnings);
             }
-            if !bytes.is_empty() {
-                self.value(line, Some(bytes))?;
+            if bytes.is_empty() {
+                first_empty.get_or_insert(line);
+                continue;
             }
+            if let Some(empty) = first_empty.take() {
+                warn_once!(
+                    import.warnings,
+                    "Empty lines, such as line {empty}, get no record. --value '' writes an empty one."
+                );
+            }
+            self.value(line, Some(bytes))?;
         }
         Ok(())
     }
@@ -220,7 +237,10 @@ impl<'a> Pass<'a> {
 
     fn emit(&mut self, line: usize, record: Result<ProducerRecord, Error>) -> Result<(), Error> {
         let record = record.map_err(|error| error.at(line))?;
-        self.import.target.check_size(&record).map_err(|error| error.at(line))?;
+        self.import
+            .target
+            .check(&record, self.import.schemas.registry.as_ref())
+            .map_err(|error| error.at(line))?;
         (self.sink)((line, record))
     }
 

@@ -16,7 +16,10 @@ pub struct Options {
     pub key_separator: Option<String>,
     pub delimiter: Option<String>,
     pub header_line: Option<usize>,
+    pub columns: Option<String>,
     pub null: Option<String>,
+    pub decimal_separator: Option<String>,
+    pub date_order: Option<String>,
     pub time_zone: Option<String>,
     pub epoch_unit: Option<String>,
     pub allow_rounding: bool,
@@ -47,6 +50,12 @@ pub(crate) enum Timestamps {
     Now,
 }
 
+#[derive(Clone, Copy)]
+pub(crate) enum DateOrder {
+    DayFirst,
+    MonthFirst,
+}
+
 /// The name of each unit of time, and its decimal places in a second.
 pub(crate) const EPOCH_UNITS: [(&str, usize); 4] = [("s", 0), ("ms", 3), ("us", 6), ("ns", 9)];
 
@@ -56,6 +65,8 @@ pub struct Plan {
     pub(crate) format: Format,
     pub(crate) encoding: Option<&'static Encoding>,
     pub(crate) delimiter: Option<u8>,
+    pub(crate) decimal_separator: Option<char>,
+    pub(crate) date_order: Option<DateOrder>,
     pub(crate) time_zone: Option<TimeZone>,
     pub(crate) epoch_places: Option<usize>,
     pub(crate) timestamps: Timestamps,
@@ -79,6 +90,12 @@ impl Plan {
             [byte] => Some(*byte),
             _ => None,
         };
+        let separator = |text: &str| text.parse::<char>().ok().filter(|mark| matches!(mark, ',' | '.'));
+        let order = |name: &str| match name {
+            "dmy" => Some(DateOrder::DayFirst),
+            "mdy" => Some(DateOrder::MonthFirst),
+            _ => None,
+        };
         let encoding = |name: &str| Encoding::for_label(name.as_bytes());
         let time_zone = |name: &str| jiff::fmt::temporal::DateTimeParser::new().parse_time_zone(name).ok();
         let places = |name: &str| EPOCH_UNITS.iter().find(|unit| unit.0 == name).map(|unit| unit.1);
@@ -94,6 +111,12 @@ impl Plan {
                 delimiter,
                 "--delimiter needs one ASCII character other than a quote",
             )?,
+            decimal_separator: parse(
+                &options.decimal_separator,
+                separator,
+                "--decimal-separator must be a comma or a point",
+            )?,
+            date_order: parse(&options.date_order, order, "--date-order must be dmy or mdy")?,
             time_zone: parse(
                 &options.time_zone,
                 time_zone,
@@ -116,6 +139,11 @@ impl Plan {
         self.format == Format::Lines && self.encoding.is_none()
     }
 
+    /// The names of `--columns`. An empty one leaves its column out.
+    pub(crate) fn columns(&self) -> Option<Vec<&str>> {
+        Some(self.options.columns.as_ref()?.split(',').map(text::trim).collect())
+    }
+
     /// Whether the table tells an empty string from null, as the exports of databases do.
     pub(crate) fn has_empty_strings(&self) -> bool {
         self.format == Format::Mysql || self.options.null.as_deref() == Some("")
@@ -135,7 +163,10 @@ impl Plan {
             ("key-separator", options.key_separator.is_some(), lines),
             ("delimiter", options.delimiter.is_some(), table),
             ("header-line", options.header_line.is_some(), table),
+            ("columns", options.columns.is_some(), table),
             ("null", options.null.is_some(), table),
+            ("decimal-separator", options.decimal_separator.is_some(), table),
+            ("date-order", options.date_order.is_some(), table),
             ("time-zone", options.time_zone.is_some(), table),
             ("epoch-unit", options.epoch_unit.is_some(), table),
             ("keep-partitions", options.keep_partitions, dump),

@@ -4,11 +4,11 @@
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use client::{Error, ErrorCode, Producer, RecordMetadata};
+use client::{Error, ErrorCode, Producer, ProducerRecord, RecordMetadata};
 use tokio::sync::{Notify, SetOnce};
 
 use crate::warnings::warn_once;
-use crate::{Numbered, Warnings};
+use crate::{Numbered, Tombstones, Warnings};
 
 /// The records from the first unacknowledged one on. This bounds the memory, and the duplicates after a failure.
 const WINDOW_MAX: usize = 20_000;
@@ -71,7 +71,12 @@ impl Progress {
     }
 
     /// Queues a record. Returns false instead if an earlier one has failed.
-    pub async fn send(self: &Arc<Self>, producer: &Producer, (line, record): Numbered) -> bool {
+    pub async fn send(
+        self: &Arc<Self>,
+        producer: &Producer,
+        (line, mut record): Numbered,
+        tombstones: &Tombstones,
+    ) -> bool {
         while !self.has_failed.initialized() && self.state().window.len() >= WINDOW_MAX {
             self.window_has_moved.notified().await;
         }
@@ -79,6 +84,17 @@ impl Progress {
             return false;
         }
         let index = self.add(line);
+        // A tombstone for several partitions counts as one record, which is written when all of them have it.
+        let mut partitions = tombstones.partitions_of(&record);
+        record.partition = partitions.pop().or(record.partition);
+        for partition in partitions {
+            let copy = ProducerRecord { partition: Some(partition), ..record.clone() };
+            let outcome = async { producer.send(copy).await?.wait().await }.await;
+            if outcome.is_err() {
+                self.settle(index, fate(&outcome), outcome);
+                return false;
+            }
+        }
         let timestamp = record.timestamp;
         let progress = Arc::clone(self);
         let completion = Box::new(move |outcome: Result<RecordMetadata, Error>| {
@@ -163,6 +179,14 @@ fn fate(outcome: &Result<RecordMetadata, Error>) -> Fate {
 }
 
 impl Summary {
+    /// Warns that a second attempt can write records twice. None if each record has got a response.
+    pub fn doubt(&self) -> Option<String> {
+        let records = text::plural(self.unknown as usize, "record");
+        (self.unknown > 0).then(|| {
+            format!("{records} may have been written without a confirmation. Look at the topic before you send again.")
+        })
+    }
+
     /// Says what an import that has stopped early has written, and how to continue. None if it has written nothing.
     pub fn how_far(&self) -> Option<String> {
         if self.written + self.unknown == 0 {
@@ -213,6 +237,7 @@ mod tests {
             }
             let summary = progress.summary();
             assert_eq!([summary.written, summary.failed, summary.unknown, summary.skip], [5, 1, 1, 12]);
+            assert!(summary.doubt().unwrap().starts_with("1 record may have been written"));
             assert!(summary.how_far().unwrap().ends_with("repeated: 15-16, 18."));
         });
     }

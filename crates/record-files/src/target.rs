@@ -1,10 +1,13 @@
 //! What a topic accepts and keeps. The broker would refuse a record too, but only after the records before it.
 
-use std::collections::BTreeMap;
-use std::sync::OnceLock;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
+use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
+use barnabas_schema_client::{Registry, SchemaId, Strategy, escape};
 use client::{Admin, ConfigResource, ProducerConfig, ProducerRecord, Properties};
 use records::RecordHeader;
+use serde_json::Value;
 
 use crate::options::Timestamps;
 use crate::warnings::warn_once;
@@ -20,7 +23,7 @@ const RECENT_MS: i64 = 60_000;
 
 /// The topic of an import.
 pub struct Target {
-    pub(crate) partitions: i32,
+    pub partitions: i32,
     /// Empty if the user may not read them. The broker then decides.
     configs: BTreeMap<String, String>,
     pub(crate) record_bytes_max: usize,
@@ -28,6 +31,8 @@ pub struct Target {
     limit_name: &'static str,
     /// One time for all passes, so that the second does not refuse a record that the first has accepted.
     now_ms: OnceLock<i64>,
+    /// The schema ids that the topic validates and accepts, each with its side.
+    valid_ids: Mutex<BTreeSet<(&'static str, i32)>>,
 }
 
 impl Target {
@@ -50,6 +55,7 @@ impl Target {
             record_bytes_max,
             limit_name,
             now_ms: OnceLock::new(),
+            valid_ids: Mutex::default(),
         }
     }
 
@@ -71,7 +77,63 @@ impl Target {
         }
     }
 
-    pub(crate) fn check_size(&self, record: &ProducerRecord) -> Result<(), Error> {
+    /// Refuses a record that the broker would refuse. It blocks.
+    pub(crate) fn check(&self, record: &ProducerRecord, registry: Option<&Registry>) -> Result<(), Error> {
+        self.check_size(record)?;
+        if record.key.is_none() && self.has_cleanup_policy("compact") {
+            return Err(Error::input("the record has no key, which a compacted topic needs"));
+        }
+        for (side, bytes, header, config) in [
+            ("key", &record.key, KEY_HEADER, "confluent.key.schema.validation"),
+            ("value", &record.value, VALUE_HEADER, "confluent.value.schema.validation"),
+        ] {
+            if let Some(bytes) = bytes
+                && self.configs.get(config).is_some_and(|value| value.eq_ignore_ascii_case("true"))
+            {
+                let header = record.headers.iter().rfind(|found| found.key == header);
+                let id = Framed::read(header.and_then(|header| header.value.as_deref()), bytes)
+                    .map(|framed| framed.id);
+                self.check_schema_id(side, id.ok(), &record.topic, registry)
+                    .map_err(|cause| Error::Schema(format!("the topic has {config}=true, and {cause}")))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// The broker decides whatever the registry does not tell.
+    fn check_schema_id(
+        &self,
+        side: &'static str,
+        id: Option<SchemaId>,
+        topic: &str,
+        registry: Option<&Registry>,
+    ) -> Result<(), String> {
+        let id = id.ok_or_else(|| format!("the {side} has no schema id"))?;
+        let (SchemaId::Id(id), Some(registry)) = (id, registry) else { return Ok(()) };
+        let strategy = self.configs.get(&format!("confluent.{side}.subject.name.strategy"));
+        let mut valid_ids = self.valid_ids.lock().unwrap_or_else(PoisonError::into_inner);
+        if valid_ids.contains(&(side, id))
+            || strategy.is_some_and(|name| !matches!(Strategy::named(name), Some(Strategy::Topic)))
+        {
+            return Ok(());
+        }
+        let subject = format!("{topic}-{side}");
+        let has_id = |version: &Value| {
+            let number = version.as_i64().and_then(|number| i32::try_from(number).ok());
+            registry.version(&subject, number).ok().is_none_or(|registered| registered.id == id)
+        };
+        let is_valid = match registry.call("GET", &format!("/subjects/{}/versions", escape(&subject)), None) {
+            Ok(versions) => versions.as_array().is_none_or(|all| all.iter().rev().any(has_id)),
+            Err(error) => !error.is_not_found(),
+        };
+        if !is_valid {
+            return Err(format!("the schema {id} is no version of {subject}"));
+        }
+        valid_ids.insert((side, id));
+        Ok(())
+    }
+
+    fn check_size(&self, record: &ProducerRecord) -> Result<(), Error> {
         let size = batch_size(record);
         if size > self.record_bytes_max {
             let limit = format!("{} is {}", self.limit_name, self.record_bytes_max);
@@ -80,7 +142,7 @@ impl Target {
         Ok(())
     }
 
-    pub(crate) fn has_cleanup_policy(&self, policy: &str) -> bool {
+    fn has_cleanup_policy(&self, policy: &str) -> bool {
         self.configs.get("cleanup.policy").is_some_and(|policies| policies.contains(policy))
     }
 

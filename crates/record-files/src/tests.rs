@@ -4,11 +4,11 @@ use std::io::Cursor;
 use std::sync::mpsc;
 
 use barnabas_schema_client::wire::{Framed, VALUE_HEADER};
-use barnabas_schema_client::{Definition, Format as Language, Registry};
+use barnabas_schema_client::{Definition, Format as Language, Registry, Schema};
 use client::ProducerRecord;
 use serde_json::{Value, json};
 
-use crate::{Encoder, Import, Plan, Schemas, Target, Warnings, dump};
+use crate::{Edit, Encoder, Import, Plan, Schemas, Target, Warnings, dump};
 
 pub const AVRO: &str = r#"{"type":"record","name":"A","fields":[
     {"name":"n","type":["null","long"],"default":null}, {"name":"s","type":["null","string"],"default":null},
@@ -150,12 +150,22 @@ fn files_as_spreadsheets_save_them_give_the_same_records() {
 #[test]
 fn no_row_is_dropped_by_a_guess() {
     let csv = Setup::of("csv");
-    csv.gives("tags\nred\nblue\nred;blue\nbig;small\n", 4, r#"{"tags":"red;blue"}"#, "");
-    csv.gives("tags\na;b\n\"\"\nc|d\n", 3, r#"{"tags":""}"#, "");
+    csv.gives(
+        "tags\nred\nblue\nred;blue\nbig;small\n",
+        4,
+        r#"{"tags":"red;blue"}"#,
+        "names of the columns: tags",
+    );
+    csv.gives("tags\na;b\n\"\"\nc|d\n", 3, r#"{"tags":""}"#, "names of the columns: tags");
     csv.with("header_line", 1).gives("tags\na;b\nc;d", 2, r#"{"tags":"a;b"}"#, "");
     csv.with("header_line", 2).gives("tags\na;b\nc;d", 1, r#"{"a":"c","b":"d"}"#, "");
-    csv.with("null", "").gives("a,b\n,\n\"\",x\n", 2, r#"{"a":null,"b":null};={"a":"","#, "");
-    csv.gives("a,b\nNULL,x", 1, r#""NULL""#, "--null");
+    csv.with("null", "").gives("a,b\n,\n\"\",x\n", 2, r#"{"a":null,"b":null};={"a":"","#, "columns: a, b.");
+    csv.refuses("a,b\nNULL,1", "add --null 'NULL'");
+    csv.gives("a,b\n\"NULL\",1", 1, r#""NULL""#, "");
+    csv.refuses("a\tb\n1\tC:\\temp", "--format mysql");
+    csv.with("delimiter", "\\t").gives("a\tb\n1\tC:\\temp", 1, r"C:\\temp", "");
+    Setup::of("lines").gives("a\n\nb\n", 2, "", "such as line 2");
+    Setup::of("lines").gives("a\n\n", 1, "", "");
     Setup::of("mysql").gives(
         "a\tb\n\"x\tNULL\ny\"\t1\\t\\\\\n",
         2,
@@ -171,7 +181,8 @@ fn no_row_is_dropped_by_a_guess() {
         ("Name\nAnn\nBob\nSmith,John\nDoe,Jane", "--header-line 4"),
         ("Full name\nAnn Lee\nSmith;John\nDoe;Jane", "--header-line 3"),
         (",north\n2019,1", "column 1 has a value, but no name"),
-        ("1,tea\n2,milk", "seems to be data"),
+        (",a\n1017,x\n2040,y", "line 2: column 1 has a value, but no name"),
+        (",a\n0,x\n2,y", "line 3: column 1 has a value, but no name"),
         ("n,s\r\n1,\"a\r\n\"\r\n2", "line 4: the row has 1 cell, and the header has 2"),
         ("s\na\nb,c", "line 3: the row has 2 cells"),
         ("n,s\n1,\"a\n2,b\n", "line 2: a quote is not closed"),
@@ -196,14 +207,151 @@ fn unusual_headers_are_read_with_a_warning() {
         ("Sales\nRegion\nRegion;Total\nN;1", 1, r#"{"Region":"N","#, "Line 3"),
         ("Staff list\nname;city\nAnn;Rome", 1, r#"{"name":"Ann","#, "Line 2"),
         ("Report\nMay 2026\nname;city\nAnn;Rome\nBob;Oslo", 2, r#"{"name":"Ann","#, "Line 3"),
-        ("2024,total\n1,2", 1, r#"{"2024":"1","#, "has a number"),
-        ("1,2,label\n2,3,a", 1, r#"{"1":"2","#, "has a number"),
-        ("2026-01-01,ann\n2026-01-02,bob", 1, "bob", "has a number"),
-        (",a\n1899,x\n1900,y", 2, r#"{"a":"y"}"#, "pandas"),
+        (",a\n1,x\n2,y", 2, r#"{"a":"y"}"#, "pandas"),
         ("Key,partitionID,Offset\na,0,1", 1, "Offset", "Download"),
     ] {
         Setup::of("csv").gives(text, count, part, warning);
     }
+}
+
+#[test]
+fn a_file_without_a_header_loses_no_row() {
+    let csv = Setup::of("csv");
+    for text in [
+        "1017,tea\n1042,milk",
+        "1017,tea",
+        "ann@example.com,Ann\nbo@example.com,Bo",
+        "Ann;2026-01-31T09:30:00Z\nBo;",
+        "A-17,tea\nA-204,milk",
+        "Ann,Bonn\nBo,Bonn",
+        "123e4567-e89b-12d3-a456-426614174000\tAnn",
+    ] {
+        csv.refuses(text, "--columns id,name");
+        csv.with("columns", "a, b").gives(text, text.lines().count(), r#"{"a":"#, "");
+    }
+    csv.clone().schema("t-value", Language::Avro, AVRO).refuses("tea\nmilk", "names no field");
+    csv.with("header_line", 1).gives("2024,total\n1,2", 1, r#"{"2024":"1","#, "");
+    csv.gives("@timestamp,address1\n2026-01-31,12 Main St", 1, "@timestamp", "");
+    csv.with("columns", "a,b").gives("1,5;x,y\n2,5;z,w", 2, r#"{"a":"1,5","b":"x,y"}"#, "");
+    csv.with("columns", "a,b").refuses("1,2,3", "the row has 3 cells, and --columns has 2");
+    let renamed = csv.with("header_line", 1);
+    renamed.with("columns", "id,a").gives(",a\n1017,x", 1, r#"={"id":"1017","a":"x"};"#, "");
+    renamed.with("columns", ",a").gives(",a\n1017,x", 1, r#"={"a":"x"};"#, "");
+}
+
+#[test]
+fn spaces_around_quotes_and_after_all_delimiters_are_no_data() {
+    let csv = Setup::of("csv");
+    csv.gives("id,name\n1, \"Lee, Ann\" \n2, Bo", 2, r#""Lee, Ann"};={"id":"2","name":" Bo"}"#, "");
+    csv.gives("id, \"name\"\n1, \" Ann\"\n2, Bo", 2, r#"" Ann"};={"id":"2","name":"Bo"}"#, "");
+}
+
+#[test]
+fn an_empty_cell_without_quotes_is_null_if_its_field_allows_that() {
+    let avro = r#"{"type":"record","name":"A","fields":[{"name":"a","type":["null","string"]},{"name":"b","type":"string"}]}"#;
+    let json = r#"{"properties":{"a":{"type":["string","null"]},"b":{"type":"string"}}}"#;
+    for (language, schema, null) in [
+        (Language::Avro, avro, r#""a":null,"#),
+        (Language::Json, json, r#""a":null,"#),
+        (Language::Protobuf, "syntax = 'proto3'; message M { optional string a = 1; string b = 2; }", ""),
+    ] {
+        let csv = Setup::of("csv").schema("t-value", language, schema);
+        csv.gives("a,b\n,x\n\"\",y", 2, &format!(r#"={{{null}"b":"x"}};={{"a":"","b":"y"}}"#), "");
+        csv.gives("a,b\nx,", 1, r#""b":"""#, "");
+        csv.with("null", "\\N").gives("a,b\n,x", 1, r#""a":"""#, "");
+    }
+}
+
+#[test]
+fn local_numbers_and_dates_are_read_if_their_form_is_certain() {
+    let schema = r#"{"type":"record","name":"A","fields":[{"name":"d","type":"double","default":0},
+        {"name":"m","type":{"type":"bytes","logicalType":"decimal","precision":9,"scale":2},"default":"\u0000"},
+        {"name":"on","type":{"type":"int","logicalType":"date"},"default":0},
+        {"name":"at","type":{"type":"long","logicalType":"timestamp-millis"},"default":0}]}"#;
+    let csv = Setup::of("csv").with("delimiter", ";").schema("t-value", Language::Avro, schema);
+    let german = csv.with("decimal_separator", ",").with("date_order", "dmy");
+    let american = csv.with("decimal_separator", ".").with("date_order", "mdy");
+    let expected = r#"{"d":-1234.5,"m":"1000.25","on":"2026-02-01","at":"2026-02-01T13:30:00.000Z"}"#;
+    for (setup, row) in [
+        (&german, "-1.234,5;1\u{a0}000,25;1.2.2026;01.02.2026 13:30"),
+        (&german, "-1,2345E+03;1000,25;01/02/2026 00:00;01-02-2026, 14:30:00 +01:00"),
+        (&american, "-1,234.5;1'000.25;2/1/2026;2/1/2026 1:30:00\u{202f}PM"),
+        (&csv, "-1234.5;1000.25;2026/2/1;1 Feb 2026 13:30"),
+    ] {
+        setup.with("time_zone", "UTC").gives(format!("d;m;on;at\n{row}"), 1, expected, "");
+    }
+    csv.refuses("m\n12,50", "--decimal-separator ,");
+    csv.refuses("d\n1,234", "--decimal-separator .");
+    csv.refuses("on\n01/02/2026", "--date-order dmy");
+    for number in ["1.5", "0.500", "1,234.5", "1234.567", "1,2,3"] {
+        german.refuses(format!("d\n{number}"), "is not a number such as 1234,5");
+    }
+    german.refuses("on\n01.02.26", "four digits");
+    german.refuses("on\n12/31/2026", "no date in this --date-order");
+    Setup::of("csv").with("date_order", "dmy").refuses("a\n1", "need a schema");
+}
+
+#[test]
+fn what_the_topic_would_refuse_is_refused_first() {
+    let json = Setup::of("json");
+    json.config("cleanup.policy", "compact,delete").refuses("1", "line 1: the record has no key");
+    let validated = json.config("confluent.value.schema.validation", "true");
+    validated.refuses("1", "the value has no schema id");
+    validated.clone().schema("t-value", Language::Avro, AVRO).gives("{}", 1, "", "");
+    let other = validated.with("format", "binary").schema("other", Language::Avro, r#""int""#);
+    other.refuses(b"\0\0\0\0\x01\x02", "the schema 1 is no version of t-value");
+}
+
+#[test]
+fn an_edit_of_protobuf_changes_only_the_edited_fields() {
+    let text = "syntax = 'proto3'; import 'google/protobuf/any.proto';
+        message M { string s = 1; double d = 2; M one = 3; repeated M list = 4; map<string, M> by = 5; google.protobuf.Any any = 6; }";
+    let schema = Schema::parse(Language::Protobuf, text, &[]).unwrap();
+    let field = |number: u8, body: &[u8]| [&[number << 3 | 2, body.len() as u8], body].concat();
+    // The field 9 is unknown.
+    let item = |text: &str| [field(9, &text.as_bytes()[..1]), field(1, text.as_bytes())].concat();
+    let entry = |key: &str, text: &str| field(5, &[field(1, key.as_bytes()), field(2, &item(text))].concat());
+    let message = |[top, one, first, second, mapped, any]: [&str; 6]| {
+        let any = field(6, &[field(1, b"x/M"), field(2, &item(any))].concat());
+        let list =
+            [first, second].map(|text| if text.is_empty() { Vec::new() } else { field(4, &item(text)) });
+        let zero = [&[0x11][..], &(-0.0_f64).to_le_bytes()].concat();
+        [zero, item(top), field(3, &item(one)), list.concat(), entry("k", mapped), entry("l", "z0"), any]
+            .concat()
+    };
+    let texts = ["a0", "b0", "c0", "d0", "e0", "f0"];
+    let original = message(texts);
+    let shown = schema.decode_readable(&original, &[]).unwrap();
+    let edit = |json: &str| {
+        Edit { schema: &schema, message: &[], original: &original, json }.encode(&Warnings::new(drop))
+    };
+    for index in 0..texts.len() {
+        let longer = format!("{}-edited", texts[index]);
+        let mut expected = texts;
+        expected[index] = &longer;
+        let json = shown.to_string().replace(&format!("\"{}\"", texts[index]), &format!("\"{longer}\""));
+        assert_eq!(edit(&json).unwrap(), message(expected), "{json}");
+    }
+    let with_list = |list: Value| {
+        let mut value = shown.clone();
+        value["list"] = list;
+        edit(&value.to_string())
+    };
+    assert_eq!(
+        with_list(json!([{"s": "d0"}, {"s": "c0"}])).unwrap(),
+        message(["a0", "b0", "d0", "c0", "e0", "f0"])
+    );
+    assert_eq!(with_list(json!([{"s": "d0"}])).unwrap(), message(["a0", "b0", "", "d0", "e0", "f0"]));
+    assert!(with_list(json!([{"s": "d1"}])).unwrap_err().to_string().contains("unclear to which new item"));
+}
+
+#[test]
+fn an_edit_of_avro_changes_no_string_that_is_not_utf_8() {
+    let schema = Schema::parse(Language::Avro, r#"{"type":"array","items":"string"}"#, &[]).unwrap();
+    let edit = |json| {
+        Edit { schema: &schema, message: &[], original: b"\x02\x02\xe9\0", json }.encode(&Warnings::new(drop))
+    };
+    assert!(edit("[\"\u{fffd}\",\"b\"]").is_err() && edit(r#"["é","b"]"#).is_ok());
 }
 
 #[test]
@@ -215,7 +363,7 @@ fn cells_get_the_types_of_the_schema() {
         r#"{"n":7,"s":" 1.0","b":true,"f":0.5,"d":"-Infinity","l":[2]"#,
         "",
     );
-    csv.gives("n,s,b\n,,f", 1, r#"{"n":null,"s":"","b":false"#, "");
+    csv.gives("n,s,b\n,,f", 1, r#"{"n":null,"s":null,"b":false"#, "");
     csv.gives("n,at\n\\N,NULL", 1, r#""at":null"#, "");
     csv.gives("s\na;b\nc;d", 2, "a;b", "");
     csv.refuses("n;s\n1,5;a", "line 2: column n: '1,5' is not a number");
@@ -348,7 +496,8 @@ fn a_schema_keeps_its_meaning_in_another_registry() {
         "{line}"
     );
     assert_eq!(value(&source, &line), original);
-    source.gives(line.replace("tea", "milk"), 1, "milk", "unknown fields");
+    source.gives(line.replace("tea", "milk"), 1, "milk", "keeps 2 bytes of unknown fields");
+    assert_eq!(value(&source, &line.replace("tea", "milk")), b"\0\0\0\0\x01\0\x12\x04milk\x18\x05"[..]);
     source.refuses(line.replace("order_id", "other"), "other");
     source.refuses(line.replace("\"id\":1", "\"id\":2"), "cannot be edited");
     dump.refuses(&line, "no schema registry");

@@ -189,7 +189,7 @@ impl Decoder {
         Decoded::new(if is_json { Format::Json } else { format }, text)
     }
 
-    fn chosen_schema(&self, place: Place<'_>) -> Option<&ChosenSchema> {
+    pub(crate) fn chosen_schema(&self, place: Place<'_>) -> Option<&ChosenSchema> {
         match place {
             Place::Key { .. } => self.chosen_schemas.key.as_deref(),
             Place::Value { .. } => self.chosen_schemas.value.as_deref(),
@@ -248,7 +248,7 @@ impl Decoder {
         }
     }
 
-    fn encoding_of(&self, bytes: &[u8], place: Place<'_>) -> Option<&'static Encoding> {
+    pub(crate) fn encoding_of(&self, bytes: &[u8], place: Place<'_>) -> Option<&'static Encoding> {
         let encoding = self.formats.encoding?;
         // Beside values in UTF-16, keys and headers are usually ASCII, which UTF-16 would take for Chinese.
         let is_ascii_name =
@@ -256,12 +256,12 @@ impl Decoder {
         Some(if is_ascii_name { encoding_rs::UTF_8 } else { encoding })
     }
 
-    fn readable_envelope(&self, bytes: &[u8], place: Place<'_>) -> Option<String> {
+    pub(crate) fn readable_envelope(&self, bytes: &[u8], place: Place<'_>) -> Option<String> {
         let is_wanted = self.schemas.is_readable && matches!(self.chosen(place), Format::Auto | Format::Json);
         is_wanted.then(|| envelope::with_readable_decimals(bytes))?
     }
 
-    fn verdict(&self, bytes: &[u8], place: Place<'_>) -> Verdict {
+    pub(crate) fn verdict(&self, bytes: &[u8], place: Place<'_>) -> Verdict {
         if self.internal.is_some() || self.chosen_schema(place).is_some() {
             return Verdict::default();
         }
@@ -389,6 +389,14 @@ pub fn hex(bytes: &[u8], text_max: usize) -> Cow<'static, str> {
     let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
     text.extend(digits.filter_map(|digit| char::from_digit(digit.into(), 16)));
     text.into()
+}
+
+/// The reverse of [`hex`]. The digits may follow `0x`.
+pub fn from_hex(text: &str) -> Option<Vec<u8>> {
+    let (pairs, rest) = text.strip_prefix("0x").unwrap_or(text).as_bytes().as_chunks::<2>();
+    let digit = |digit: &u8| char::from(*digit).to_digit(16);
+    let byte = |[high, low]: &[u8; 2]| u8::try_from(digit(high)? << 4 | digit(low)?).ok();
+    rest.is_empty().then(|| pairs.iter().map(byte).collect())?
 }
 
 #[cfg(test)]

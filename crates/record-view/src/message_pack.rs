@@ -20,6 +20,19 @@ pub fn to_json(bytes: &[u8], text_max: usize) -> Option<String> {
     writer.rest.is_empty().then_some(writer.text)
 }
 
+/// Whether a container is a map, and the bytes of its items, or of its keys and values in turn.
+pub fn split_container(bytes: &[u8]) -> Option<(bool, Vec<&[u8]>)> {
+    let mut writer = Writer { rest: bytes, text: String::new(), text_max: 0 };
+    let (is_map, _) = is_container(bytes).then(|| writer.container())??;
+    let mut parts = Vec::new();
+    while !writer.rest.is_empty() {
+        let start = writer.rest;
+        writer.value(0)?;
+        parts.push(start.get(..start.len() - writer.rest.len())?);
+    }
+    Some((is_map, parts))
+}
+
 struct Writer<'a> {
     rest: &'a [u8],
     text: String,

@@ -135,13 +135,22 @@ impl LoginProducer {
                 continue;
             }
             let of_record = deliveries.clone();
-            let completion = Box::new(move |outcome| of_record.set(index, outcome));
+            let completion =
+                Box::new(move |outcome: Outcome| of_record.set(index, outcome.map_err(with_doubt)));
             if let Err(error) = self.producer.send_with(record, completion).await {
                 timed_out = matches!(error, Error::TimedOut(_)).then(|| error.clone());
                 deliveries.set(index, Err(error));
             }
         }
         deliveries
+    }
+}
+
+/// A queued record that times out may have reached the broker.
+fn with_doubt(error: Error) -> Error {
+    match error {
+        Error::TimedOut(text) => Error::TimedOut(format!("{text}. The record may have been written")),
+        other => other,
     }
 }
 

@@ -11,6 +11,7 @@ use record_files::{Error, Import, Numbered, Options, Plan, Schemas, Target, Warn
 use serde::Deserialize;
 use utoipa::ToSchema;
 
+use super::draft_original::{DraftOriginal, Original};
 use super::draft_schemas::DraftSchema;
 use super::workers::Caller;
 
@@ -30,6 +31,9 @@ pub enum Encoding {
     Auto,
     Hex,
     Base64,
+    /// An edit of the text that the draft's `original` has here. It is encoded in the same way, and what the text does not
+    /// show stays. Not for headers.
+    Original,
 }
 
 /// One message, one for each line of the value, or those of a file.
@@ -61,6 +65,8 @@ pub struct Draft {
     pub key_schema: Option<DraftSchema>,
     /// The value, or each of its lines, is JSON, and is encoded with this schema.
     pub value_schema: Option<DraftSchema>,
+    /// The message that is edited. A preview then gives the new message uncut, and read in the same way.
+    pub original: Option<DraftOriginal>,
 }
 
 #[derive(Debug, Default, Deserialize, ToSchema)]
@@ -88,7 +94,14 @@ impl Encoding {
         let compact = || text.split_whitespace().collect::<String>();
         let (bytes, expected) = match self {
             Encoding::Text | Encoding::Auto => return Ok(Some(text.into())),
-            Encoding::Hex => (from_hex(&compact()), "hex: write two digits for each byte, like 0a ff"),
+            Encoding::Original => {
+                return Err(ApiError::bad_request(
+                    "The encoding `original` needs an `original`, and is only for a key or a value without a further schema.",
+                ));
+            }
+            Encoding::Hex => {
+                (record_view::from_hex(&compact()), "hex: write two digits for each byte, like 0a ff")
+            }
             Encoding::Base64 => {
                 (BASE64_STANDARD_NO_PAD.decode(compact().trim_end_matches('=')).ok(), "base64")
             }
@@ -96,13 +109,6 @@ impl Encoding {
         let bytes = bytes.ok_or_else(|| ApiError::bad_request(format!("The {field} is not {expected}.")))?;
         Ok(Some(bytes.into()))
     }
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let (pairs, rest) = text.strip_prefix("0x").unwrap_or(text).as_bytes().as_chunks::<2>();
-    let digit = |digit: &u8| char::from(*digit).to_digit(16);
-    let byte = |[high, low]: &[u8; 2]| u8::try_from(digit(high)? << 4 | digit(low)?).ok();
-    rest.is_empty().then(|| pairs.iter().map(byte).collect())?
 }
 
 impl Draft {
@@ -116,6 +122,24 @@ impl Draft {
                 self.value.is_some() && self.value_encoding == Encoding::Auto,
             ],
         }
+    }
+
+    /// Encodes the parts that have the encoding `original`. It blocks.
+    pub fn apply_edits(&mut self, original: &Original, warnings: &Warnings) -> Result<(), ApiError> {
+        if self.each_line || self.file.is_some() {
+            return Err(ApiError::bad_request("An `original` is only for one message."));
+        }
+        for (is_key, text, encoding, schema) in [
+            (true, &mut self.key, &mut self.key_encoding, &self.key_schema),
+            (false, &mut self.value, &mut self.value_encoding, &self.value_schema),
+        ] {
+            if let (Some(text), Encoding::Original, None) = (text, *encoding, schema) {
+                *text =
+                    BASE64_STANDARD_NO_PAD.encode(original.encode(is_key, text, warnings).map_err(refusal)?);
+                *encoding = Encoding::Base64;
+            }
+        }
+        Ok(())
     }
 
     /// The records, and the name of their values' schema. It blocks.

@@ -4,7 +4,7 @@ use barnabas_schema_client::wire::Framed;
 use barnabas_schema_client::{Error, Registry, Strategy};
 use client::ProducerRecord;
 use gateway::{Access, ApiError};
-use record_files::{Encoder, Schemas};
+use record_files::{Encoder, Schemas, has_schema_ids};
 use record_view::{NO_REGISTRY, Record};
 use serde::Deserialize;
 use utoipa::ToSchema;
@@ -44,10 +44,23 @@ pub async fn find(access: &Access, topic: String, draft: &Draft) -> Result<Schem
     let is_file = draft.file.is_some();
     let is_raw = draft.file.as_ref().is_some_and(|file| file.options.raw);
     let [for_key, for_value] = draft.wants_topic_schemas();
+    let remedy = if is_file {
+        "choose \"Write without a schema\" (raw)"
+    } else {
+        "write the key and the value as \"Text\""
+    };
     let registry = match access.registry() {
         _ if is_named && is_raw => return Err(ApiError::bad_request("`raw` cannot be used with a schema.")),
         None if is_named => return Err(ApiError::bad_request(format!("Nothing was sent: {NO_REGISTRY}."))),
         Some(registry) if is_named || for_key || for_value => registry,
+        None if for_value && has_schema_ids(&access.admin(), &topic).await == Some(true) => {
+            return Err(ApiError::bad_request(format!(
+                "Nothing was sent: the messages in {topic} seem to have a schema, but {NO_REGISTRY}. To send without a \
+                 schema, {remedy}."
+            )));
+        }
+        // It tells whether a topic that validates schemas accepts an id.
+        registry if !is_raw => return Ok(Schemas { registry: registry.cloned(), ..Schemas::default() }),
         _ => return Ok(Schemas::default()),
     };
     let encoders = registry.run(move |registry| {
@@ -64,11 +77,6 @@ pub async fn find(access: &Access, topic: String, draft: &Draft) -> Result<Schem
         let mut error = ApiError::from(error);
         // A denial does not mean that the topic has no schema, so the user decides.
         if !is_named {
-            let remedy = if is_file {
-                "choose \"Write without a schema\" (raw)"
-            } else {
-                "write the key and the value as \"Text\""
-            };
             error.message = format!(
                 "{}. Nothing was sent. If the topic has no schema, {remedy}.",
                 error.message.trim_end_matches('.')

@@ -7,6 +7,7 @@
 mod browse;
 mod chosen_schemas;
 mod draft;
+mod draft_original;
 mod draft_schemas;
 mod events;
 mod export;

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use barnabas_schema_client::Format;
 use jiff::fmt::temporal::Pieces;
+use prost_reflect::{FieldDescriptor, MessageDescriptor};
 use serde::de::IgnoredAny;
 use serde_json::{Map, Number, Value};
 
+use super::locale;
 use super::times::{self, TimestampColumn};
 use crate::Import;
 use crate::error::excerpt;
@@ -21,12 +23,16 @@ pub struct Fields {
     examples: Map<String, Value>,
     /// The properties that a JSON Schema requires.
     required: BTreeSet<String>,
+    /// The fields that can be null. For Protobuf, these are only strings.
+    nullable: BTreeSet<String>,
 }
 
 pub struct Column<'a> {
     pub name: &'a str,
     /// Whether the field is null rather than left out if it has no value. Avro would give it its default.
     pub needs_null: bool,
+    /// Whether the field can be both an empty text and null.
+    pub is_nullable_text: bool,
     kind: Kind,
     format: Option<Format>,
 }
@@ -35,8 +41,9 @@ enum Kind {
     Text,
     /// The symbol of an enum, or a string that Protobuf can leave unset.
     Choice,
-    /// A decimal, a time of day or a UUID.
+    /// A time of day or a UUID.
     Notation,
+    Decimal,
     Date,
     Timestamp(TimestampColumn),
     Number {
@@ -54,10 +61,58 @@ impl Fields {
         if let Some(Value::Object(examples)) = stored.schema.field_examples(&encoder.message) {
             fields.examples = examples;
         }
-        if fields.format == Some(Format::Json) {
-            fields.required = required(&stored.definition.text.parse().unwrap_or_default());
+        let root = || stored.definition.text.parse::<Value>().unwrap_or_default();
+        match stored.schema.message_descriptor(&encoder.message) {
+            Ok(message) => fields.add_protobuf(&message),
+            Err(_) if fields.format == Some(Format::Json) => fields.add_json_schema(&root()),
+            Err(_) => fields.add_avro(&root()),
         }
         fields
+    }
+
+    fn add_avro(&mut self, root: &Value) {
+        let nullable = items(&root["fields"]).filter(|field| has_null(&field["type"]));
+        self.nullable.extend(nullable.filter_map(|field| field["name"].as_str()).map(str::to_owned));
+    }
+
+    fn add_protobuf(&mut self, message: &MessageDescriptor) {
+        let is_nullable = |field: &FieldDescriptor| match field.kind() {
+            // An empty string would choose its member of a `oneof`.
+            _ if field.containing_oneof().is_some() && !field.field_descriptor_proto().proto3_optional() => {
+                false
+            }
+            prost_reflect::Kind::String => field.supports_presence() && !field.is_required(),
+            prost_reflect::Kind::Message(inner) => {
+                !field.is_list() && inner.full_name() == "google.protobuf.StringValue"
+            }
+            _ => false,
+        };
+        for field in message.fields().filter(is_nullable) {
+            self.nullable.extend([field.name(), field.json_name()].map(str::to_owned));
+        }
+    }
+
+    /// Also reads the schema's `allOf` and its local `$ref`.
+    fn add_json_schema(&mut self, root: &Value) {
+        let mut followed = BTreeSet::new();
+        let mut parts = vec![root];
+        while let Some(part) = parts.pop() {
+            self.required.extend(items(&part["required"]).filter_map(Value::as_str).map(str::to_owned));
+            let properties = part["properties"].as_object().into_iter().flatten();
+            self.nullable
+                .extend(properties.filter(|(_, schema)| has_null(schema)).map(|(name, _)| name.clone()));
+            parts.extend(items(&part["allOf"]));
+            if let Some(pointer) = part["$ref"].as_str().and_then(|reference| reference.strip_prefix('#'))
+                && followed.insert(pointer)
+            {
+                parts.extend(root.pointer(pointer));
+            }
+        }
+    }
+
+    /// The example of a map has one field, which no column needs to name.
+    pub fn are_several(&self) -> bool {
+        self.examples.len() > 1
     }
 
     /// The schema's spelling of a column's name, which people often capitalize.
@@ -78,34 +133,34 @@ impl Fields {
             return None;
         }
         let name = self.name_of(name).unwrap_or(name);
+        let is_nullable = self.nullable.contains(name);
         let kind = match self.examples.get(name) {
+            _ if is_nullable && self.format == Some(Format::Protobuf) => Kind::Text,
             None | Some(Value::Null) => Kind::Text,
             Some(Value::String(example)) => Kind::of_text(example),
             Some(Value::Number(example)) => Kind::Number { is_floating: example.is_f64() },
             Some(Value::Bool(_)) => Kind::Boolean,
             Some(_) => Kind::Json,
         };
-        let needs_null = matches!(self.format, None | Some(Format::Avro)) || self.required.contains(name);
-        Some(Column { name, needs_null, kind, format: self.format })
+        let is_nullable_text = is_nullable && matches!(kind, Kind::Text);
+        let needs_null = matches!(self.format, None | Some(Format::Avro))
+            || self.required.contains(name)
+            || is_nullable_text;
+        Some(Column { name, needs_null, is_nullable_text, kind, format: self.format })
     }
 }
 
-/// The names in `required` of a JSON Schema, its `allOf` and its local `$ref`.
-fn required(root: &Value) -> BTreeSet<String> {
-    let mut names = BTreeSet::new();
-    let mut followed = BTreeSet::new();
-    let mut parts = vec![root];
-    while let Some(part) = parts.pop() {
-        let list = |keyword: &str| part[keyword].as_array().into_iter().flatten();
-        names.extend(list("required").filter_map(Value::as_str).map(str::to_owned));
-        parts.extend(list("allOf"));
-        if let Some(pointer) = part["$ref"].as_str().and_then(|reference| reference.strip_prefix('#'))
-            && followed.insert(pointer)
-        {
-            parts.extend(root.pointer(pointer));
-        }
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Whether a type of Avro or a JSON Schema names null as one of its choices.
+fn has_null(schema: &Value) -> bool {
+    match schema {
+        Value::Array(choices) => choices.iter().any(has_null),
+        Value::Object(_) => ["type", "oneOf", "anyOf"].iter().any(|keyword| has_null(&schema[keyword])),
+        name => name == "null",
     }
-    names
 }
 
 impl Kind {
@@ -114,6 +169,7 @@ impl Kind {
             Ok(pieces) if pieces.time().is_none() => Kind::Date,
             Ok(pieces) => Kind::Timestamp(TimestampColumn::new(pieces.offset().is_some())),
             _ if example.is_empty() => Kind::Text,
+            _ if example.parse::<f64>().is_ok_and(f64::is_finite) => Kind::Decimal,
             _ if example.starts_with(|first: char| first.is_ascii_digit()) => Kind::Notation,
             _ => Kind::Choice,
         }
@@ -135,6 +191,8 @@ impl Column<'_> {
             }
             _ => format!("'{}' {reason}", excerpt(cell)),
         };
+        let plain_number = || locale::number(trimmed, import.plan.decimal_separator).map_err(refusal);
+        let iso_date = || locale::date(trimmed, import.plan.date_order).map_err(refusal);
         Ok(Some(match &mut self.kind {
             Kind::Text => quoted(cell),
             Kind::Choice if import.plan.has_empty_strings() => quoted(cell),
@@ -142,8 +200,9 @@ impl Column<'_> {
             Kind::Choice => quoted(cell),
             _ if matches!(trimmed, "NULL" | "\\N") => return Ok(None),
             Kind::Notation => quoted(trimmed),
-            Kind::Date => quoted(times::date(trimmed)),
-            Kind::Timestamp(column) => match column.read(trimmed, import) {
+            Kind::Decimal => quoted(&plain_number()?),
+            Kind::Date => quoted(times::date(&iso_date()?)),
+            Kind::Timestamp(column) => match column.read(&iso_date()?, import) {
                 // A JSON Schema need not enforce its formats, so it decides.
                 Err(reason) if self.format == Some(Format::Json) => {
                     warn_once!(import.warnings, "Column {}: {}.", self.name, refusal(reason));
@@ -151,9 +210,8 @@ impl Column<'_> {
                 }
                 outcome => quoted(&outcome.map_err(refusal)?),
             },
-            Kind::Number { is_floating } => {
-                number(trimmed, *is_floating).ok_or_else(|| refusal("is not a number such as 1234.5"))?
-            }
+            Kind::Number { is_floating } => number(&plain_number()?, *is_floating)
+                .ok_or_else(|| refusal("is not a number such as 1234.5"))?,
             Kind::Boolean => match trimmed.to_ascii_lowercase().as_str() {
                 "true" | "t" | "yes" | "y" | "1" => "true".to_owned(),
                 "false" | "f" | "no" | "n" | "0" => "false".to_owned(),

@@ -47,14 +47,23 @@ impl Layout {
         let header_line = plan.options.header_line.unwrap_or(if announced.is_some() { 2 } else { 1 });
         let layout =
             |delimiter| Layout { dialect: Dialect { delimiter, is_mysql }, header_line, has_titles: false };
+        let columns = plan.columns();
+        let may_have_titles = plan.options.header_line.is_none() && columns.is_none();
         let mut samples = Vec::new();
         for delimiter in named.map_or(DELIMITERS.to_vec(), |delimiter| vec![delimiter]) {
             let sample = Sample::read(text, layout(delimiter))?;
-            if sample.score() > 0 && (sample.titles.is_empty() || plan.options.header_line.is_none()) {
+            if sample.score() > 0 && (sample.titles.is_empty() || may_have_titles) {
                 samples.push(sample);
             }
         }
         samples.retain(|sample| !sample.is_one_column(fields));
+        if let Some(columns) = columns {
+            let fits = |sample: &Sample| sample.rows[0].cells.len() == columns.len();
+            // Otherwise the best delimiter gives the clearest error.
+            if samples.iter().any(fits) {
+                samples.retain(fits);
+            }
+        }
         samples.sort_by_key(Sample::score);
         let Some(best) = samples.pop() else { return Ok(layout(named.unwrap_or(b','))) };
         if let Some(second) = samples.pop().filter(|second| second.score() == best.score()) {

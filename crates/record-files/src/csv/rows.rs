@@ -16,6 +16,8 @@ pub struct Dialect {
 pub struct Cell {
     pub text: String,
     pub is_quoted: bool,
+    /// Whether a space follows the delimiter.
+    pub is_padded: bool,
 }
 
 pub struct Row {
@@ -59,9 +61,17 @@ impl Dialect {
     fn next_cell(self, text: &mut TextReader<'_>, bytes_max: usize) -> Result<(Cell, bool), Error> {
         let line = text.line;
         let has_quotes = !self.is_mysql || self.delimiter != b'\t';
+        let mut bytes = Vec::new();
+        while !self.is_mysql && self.delimiter != b' ' && bytes.len() < bytes_max && text.accept(b' ')? {
+            bytes.push(b' ');
+        }
+        let is_padded = !bytes.is_empty();
         let is_quoted = has_quotes && text.accept(b'"')?;
         let mut is_open = is_quoted;
-        let mut bytes = Vec::new();
+        // Spaces around quotes are no part of the cell.
+        if is_quoted {
+            bytes.clear();
+        }
         let is_last = loop {
             match text.next_byte()? {
                 None if is_open => return Err(quote_error(line, "a quote is not closed")),
@@ -73,14 +83,15 @@ impl Dialect {
                 // MySQL does not escape a carriage return.
                 Some(b'\r') if self.is_mysql && text.peek()? != Some(b'\n') => bytes.push(b'\r'),
                 Some(byte) if text.ends_line(byte)? => break true,
-                Some(byte) if !is_quoted || byte.is_ascii_whitespace() => bytes.push(byte),
+                Some(byte) if !is_quoted => bytes.push(byte),
+                Some(byte) if byte.is_ascii_whitespace() => {}
                 Some(_) => return Err(quote_error(line, "a cell goes on after its closing quote")),
             }
             if bytes.len() > bytes_max {
                 return Err(text.too_long(line));
             }
         };
-        Ok((Cell { text: String::from_utf8(bytes).map_err(Error::input)?, is_quoted }, is_last))
+        Ok((Cell { text: String::from_utf8(bytes).map_err(Error::input)?, is_quoted, is_padded }, is_last))
     }
 }
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use serde_json::{Number, Value};
+use serde_json::Value;
 
 use super::fields::{Column, Fields};
-use super::layout::{Layout, is_numeric, is_year};
+use super::header;
+use super::layout::Layout;
 use super::rows::{Cell, Dialect, Row};
 use crate::error::excerpt;
 use crate::text_reader::TextReader;
@@ -21,37 +22,57 @@ pub fn read(
     let fields = Fields::of(import);
     let layout = Layout::find(text, &import.plan, &fields)?;
     layout.seek(text)?;
-    let header = loop {
-        match layout.dialect.next_row(text)? {
-            Some(row) if row.width() > 0 => break row,
-            Some(_) => {}
-            None if import.plan.options.header_line.is_some() => {
-                return Err(Error::input("the file ends before --header-line"));
-            }
-            None => return Ok(()),
-        }
-    };
-    if layout.has_titles {
-        warn_once!(
-            import.warnings,
-            "Line {} is taken for the header, and the lines above it are left out. --header-line names another line.",
-            header.line
-        );
+    let mut header = None;
+    let mut needs_comparison = false;
+    if import.plan.options.columns.is_none() || import.plan.options.header_line.is_some() {
+        let Some(row) = read_header(text, &layout, import)? else { return Ok(()) };
+        needs_comparison = !header::check(&row, layout.has_titles, &fields, import)?;
+        header = Some(row);
     }
-    let mut table =
-        Table::new(&header, &fields, layout.dialect, import).map_err(|error| error.at(header.line))?;
+    let mut table = Table::new(header.as_ref(), &fields, layout.dialect, import)?;
     while let Some(row) = layout.dialect.next_row(text)? {
         if let [only] = row.cells.as_slice() {
             crate::sniff::check_complete(only.text.as_bytes()).map_err(|error| error.at(row.line))?;
         }
-        if row.line == header.line + 1 && import.plan.options.header_line.is_none() {
-            check_is_header(&header, &row)?;
+        if !table.is_record(&row) {
+            continue;
         }
-        if table.is_record(&row) {
-            each(row.line, table.object(&row).map_err(|reason| Error::Input(reason).at(row.line))?)?;
+        if let Some(header) = &header
+            && std::mem::take(&mut needs_comparison)
+        {
+            header::compare(header, &row, import)?;
         }
+        each(row.line, table.object(&row).map_err(|reason| Error::Input(reason).at(row.line))?)?;
+    }
+    if table.last_index.is_some() {
+        warn_once!(
+            import.warnings,
+            "The first column has no name and counts the rows, so it is left out as the index of pandas or R. To keep \
+             it, name it in the header."
+        );
     }
     Ok(())
+}
+
+/// None if the file is empty.
+fn read_header(text: &mut TextReader<'_>, layout: &Layout, import: &Import) -> Result<Option<Row>, Error> {
+    while let Some(row) = layout.dialect.next_row(text)? {
+        if row.width() == 0 {
+            continue;
+        }
+        if layout.has_titles {
+            warn_once!(
+                import.warnings,
+                "Line {} is taken for the header, and the lines above it are left out. --header-line names another line.",
+                row.line
+            );
+        }
+        return Ok(Some(row));
+    }
+    match import.plan.options.header_line {
+        Some(_) => Err(Error::input("the file ends before --header-line")),
+        None => Ok(None),
+    }
 }
 
 struct Table<'a> {
@@ -61,31 +82,34 @@ struct Table<'a> {
     columns: Vec<Option<Column<'a>>>,
     /// The text that stands for null unless it has quotes.
     null: Option<&'a str>,
-    /// Whether the first column has been taken for an index. Years are data, but an index can count up to them.
-    has_index: bool,
+    /// Whether the header has a space after each delimiter. The spaces around the cells are then no data either.
+    is_padded: bool,
+    /// The last number in a first column without a name.
+    last_index: Option<u64>,
 }
 
 impl<'a> Table<'a> {
     fn new(
-        header: &'a Row,
+        header: Option<&'a Row>,
         fields: &'a Fields,
         dialect: Dialect,
         import: &'a Import,
     ) -> Result<Table<'a>, Error> {
         let options = &import.plan.options;
-        if options.header_line.is_none()
-            && header.texts().any(|name| is_numeric(name) || name.parse::<Number>().is_ok())
-        {
-            warn_once!(
-                import.warnings,
-                "Line {} is taken for the names of the columns, although it has a number.",
-                header.line
-            );
-        }
-        let columns: Vec<_> = header.texts().map(|name| fields.column(name)).collect();
+        let names =
+            import.plan.columns().unwrap_or_else(|| header.into_iter().flat_map(Row::texts).collect());
+        let columns: Vec<_> = names.into_iter().map(|name| fields.column(name)).collect();
         let mut seen = BTreeSet::new();
         if let Some(column) = columns.iter().flatten().find(|column| !seen.insert(column.name)) {
-            return Err(Error::Input(format!("two columns have the name {}", excerpt(column.name))));
+            let place = header.map_or("--columns".to_owned(), |header| format!("line {}", header.line));
+            return Err(Error::Input(format!("{place}: two columns have the name {}", excerpt(column.name))));
+        }
+        if (options.decimal_separator.is_some() || options.date_order.is_some())
+            && import.schemas.value.is_none()
+        {
+            return Err(Error::input(
+                "--decimal-separator and --date-order need a schema, because without one all cells stay text",
+            ));
         }
         if (options.time_zone.is_some() || options.epoch_unit.is_some())
             && !columns.iter().flatten().any(Column::is_timestamp)
@@ -96,7 +120,10 @@ impl<'a> Table<'a> {
             );
         }
         let null = options.null.as_deref().or(dialect.is_mysql.then_some("NULL"));
-        Ok(Table { import, dialect, columns, null, has_index: false })
+        let is_padded = header.is_some_and(|header| {
+            header.width() > 1 && header.cells[1..header.width()].iter().all(|cell| cell.is_padded)
+        });
+        Ok(Table { import, dialect, columns, null, is_padded, last_index: None })
     }
 
     /// Spreadsheets write empty rows that mean nothing, and databases write the same for a row of nulls.
@@ -127,7 +154,8 @@ impl<'a> Table<'a> {
             } else {
                 ""
             };
-            return Err(format!("the row has {found}, and the header has {width}{remedy}"));
+            let names = if self.import.plan.options.columns.is_some() { "--columns" } else { "the header" };
+            return Err(format!("the row has {found}, and {names} has {width}{remedy}"));
         }
         let mut members = Vec::new();
         for (index, cell) in row.cells[..width].iter().enumerate() {
@@ -136,15 +164,20 @@ impl<'a> Table<'a> {
                 continue;
             };
             let name = column.name;
-            let value = if !cell.is_quoted && self.null == Some(cell.text.as_str()) {
+            let text =
+                if self.is_padded && !cell.is_quoted { cell.text.trim_matches(' ') } else { &cell.text };
+            // PostgreSQL and DuckDB write null as nothing, and the empty text with quotes.
+            let null = self.null.or(column.is_nullable_text.then_some(""));
+            let in_column = |reason| format!("column {name}: {reason}");
+            let value = if !cell.is_quoted && null == Some(text) {
                 None
             } else {
-                column.json(&cell.text, self.import).map_err(|reason| format!("column {name}: {reason}"))?
+                column.json(text, self.import).map_err(in_column)?
             };
             match value {
                 Some(json) => {
                     members.push(format!("{}:{json}", Value::from(name)));
-                    self.warn_of_other_dialect(cell, row.line);
+                    self.check_dialect(text, cell.is_quoted).map_err(in_column)?;
                 }
                 None if column.needs_null => members.push(format!("{}:null", Value::from(name))),
                 None => {}
@@ -155,53 +188,42 @@ impl<'a> Table<'a> {
 
     fn check_unnamed(&mut self, index: usize, cell: &Cell) -> Result<(), String> {
         let text = text::trim(&cell.text);
-        if index == 0 && text.parse::<u64>().is_ok() && (self.has_index || !is_year(text)) {
-            self.has_index = true;
-            warn_once!(
-                self.import.warnings,
-                "The first column has no name, and is left out as the index of pandas or R. To keep it, name it in the header."
-            );
-        } else if !text.is_empty() {
-            return Err(format!("column {} has a value, but no name in the header", index + 1));
+        if text.is_empty() || self.import.plan.options.columns.is_some() {
+            return Ok(());
+        }
+        let counts_rows = |number: &u64| self.last_index.map_or(*number <= 1, |last| *number == last + 1);
+        if index == 0
+            && let Some(number) = text.parse().ok().filter(counts_rows)
+        {
+            self.last_index = Some(number);
+            return Ok(());
+        }
+        Err(format!(
+            "column {} has a value, but no name in the header. Name it there, or give all names with --columns and \
+             --header-line. An empty name in --columns leaves its column out",
+            index + 1
+        ))
+    }
+
+    /// Refuses a text that means something else in the exports of databases.
+    fn check_dialect(&self, text: &str, is_quoted: bool) -> Result<(), String> {
+        if self.null.is_some() {
+            return Ok(());
+        }
+        if !is_quoted && matches!(text, "NULL" | "\\N") {
+            return Err(format!(
+                "{text} may be null or text. If it is null, add --null '{text}'. If it is text, put it in quotes, or \
+                 name what stands for null, as in --null ''"
+            ));
+        }
+        let has_escapes = || !is_quoted && ["\\n", "\\t", "\\\\"].iter().any(|escape| text.contains(escape));
+        let has_swallowed_rows = || text.contains('\n') && text.contains('\t');
+        let has_guessed_tabs = self.dialect.delimiter == b'\t' && self.import.plan.delimiter.is_none();
+        if has_guessed_tabs && (has_escapes() || has_swallowed_rows()) {
+            return Err("the cell has backslashes or quotes that MySQL and MariaDB mean differently. For their output, \
+                        add --format mysql. To keep the text as it is, add --delimiter '\\t'"
+                .to_owned());
         }
         Ok(())
     }
-
-    fn warn_of_other_dialect(&self, cell: &Cell, line: usize) {
-        let text = cell.text.as_str();
-        if self.null.is_some() {
-            return;
-        }
-        if !cell.is_quoted && matches!(text, "NULL" | "\\N") {
-            warn_once!(
-                self.import.warnings,
-                "Line {line}: {text} is written as text. If it stands for null, add --null '{text}'."
-            );
-        }
-        let has_escapes =
-            || !cell.is_quoted && ["\\n", "\\t", "\\\\"].iter().any(|escape| text.contains(escape));
-        let has_swallowed_rows = || text.contains('\n') && text.contains('\t');
-        if self.dialect.delimiter == b'\t' && (has_escapes() || has_swallowed_rows()) {
-            warn_once!(
-                self.import.warnings,
-                "Line {line} has backslashes or quotes that MySQL and MariaDB mean differently. For their output, add --format mysql."
-            );
-        }
-    }
-}
-
-/// A file without a header would lose its first row. Numbers can be names too, so the evidence is an id that counts on in
-/// the next row. pandas names a column 0.
-fn check_is_header(header: &Row, next: &Row) -> Result<(), Error> {
-    let id = |row: &Row| row.texts().next()?.parse::<u64>().ok();
-    let counts_on = id(header)
-        .zip(id(next))
-        .is_some_and(|(first, second)| first > 0 && second.checked_sub(first) == Some(1));
-    if counts_on && header.texts().nth(1).is_some_and(|name| !is_numeric(name)) {
-        return Err(Error::Input(format!(
-            "line {0} begins with an id, so it seems to be data. Add a header above it, or --header-line {0} if it is the header",
-            header.line
-        )));
-    }
-    Ok(())
 }

@@ -105,9 +105,6 @@ impl<'a> Reader<'a> {
         let key = restore(true, entry.key, entry.key_schema).map_err(|error| error.within("the key"))?;
         let value =
             restore(false, entry.value, entry.value_schema).map_err(|error| error.within("the value"))?;
-        if key.is_none() && self.import.target.has_cleanup_policy("compact") {
-            return Err(Error::input("the record has no key, which a compacted topic needs"));
-        }
         headers.extend_from_slice(&template.headers);
         Ok(ProducerRecord {
             topic: template.topic.clone(),

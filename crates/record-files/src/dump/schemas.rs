@@ -6,17 +6,16 @@ use std::sync::Arc;
 
 use barnabas_schema_client::wire::{Framed, KEY_HEADER, VALUE_HEADER};
 use barnabas_schema_client::{
-    self as registry, Format, Lookups, Registered, Registry, SchemaId, Stored, Strategy, escape,
+    self as registry, Lookups, Registered, Registry, SchemaId, Stored, Strategy, escape,
 };
 use base64::prelude::{BASE64_STANDARD, Engine};
 use client::Header;
 use serde_json::Value;
 
 use super::fields::{Origin, bytes_of, fingerprint, is_plain_string, text_checksum};
-use crate::encoder::encode_readable;
 use crate::error::excerpt;
 use crate::warnings::warn_once;
-use crate::{Encoder, Error, Import, rounding};
+use crate::{Edit, Encoder, Error, Import, rounding};
 
 const SCHEMAS_MAX: usize = 10_000;
 
@@ -167,7 +166,8 @@ impl<'a> Restorer<'a> {
         let schema = &stored.schema;
         let json =
             if is_plain_string(stored) { &Value::from(part.text.as_str()).to_string() } else { &part.text };
-        let edited = encode_readable(schema, message, json, import.rounding(part.line))?;
+        let edit = Edit { schema, message, original, json };
+        let edited = edit.encode_with(import.rounding(part.line), &import.warnings)?;
         let before = schema.decode_readable(original, message).map_err(Error::input)?;
         if !import.plan.options.allow_rounding
             && let Some((given, number)) = rounding::find(json, &before, rounding::has_passed_through_double)
@@ -176,18 +176,6 @@ impl<'a> Restorer<'a> {
                 "the edit has rounded {number} to {}, as jq 1.6 and JavaScript do. Use another tool, or add --allow-rounding",
                 excerpt(given)
             )));
-        }
-        // The order of fields can differ, so only the sizes are compared.
-        if schema.format() == Format::Protobuf
-            && schema
-                .encode_readable(&before.to_string(), message)
-                .is_ok_and(|again| again.len() < original.len())
-        {
-            warn_once!(
-                import.warnings,
-                "Line {}: the original has bytes that its JSON does not show, such as unknown fields. Edited records lose them.",
-                part.line
-            );
         }
         Ok(edited)
     }

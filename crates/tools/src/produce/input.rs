@@ -4,7 +4,7 @@
 use std::fs::File;
 use std::io::{self, BufRead, IsTerminal, Read};
 
-use record_files::{Error, Format, Import, Input, Numbered};
+use record_files::{Error, Format, Import, Input, Numbered, Tombstones};
 use tempfile::SpooledTempFile;
 
 use crate::ToolExit;
@@ -24,6 +24,7 @@ pub enum Source {
 }
 
 type Sink<'a> = &'a mut dyn FnMut(Numbered) -> Result<(), Error>;
+type OnChecked<'a> = &'a dyn Fn(Format, Tombstones);
 
 impl Source {
     pub fn new(parsed: &Parsed) -> Result<Source, ToolExit> {
@@ -46,10 +47,16 @@ impl Source {
         }
     }
 
-    /// `on_checked` gets the format between the two passes.
-    pub fn read(&self, import: &Import, on_checked: &dyn Fn(Format), send: Sink<'_>) -> Result<(), Error> {
+    /// `on_checked` gets the format and the tombstones between the two passes.
+    pub fn read(&self, import: &Import, on_checked: OnChecked<'_>, send: Sink<'_>) -> Result<(), Error> {
         let mut input = match self {
-            Source::Tombstone => return import.read_values(&mut [(1, None)].into_iter(), send).map(drop),
+            Source::Tombstone => {
+                return twice(
+                    &mut |sink| import.read_values(&mut [(1, None)].into_iter(), sink),
+                    on_checked,
+                    send,
+                );
+            }
             Source::Values(values) => {
                 let numbered = || (1..).zip(values.iter().map(|value| Some(value.clone().into())));
                 return twice(&mut |sink| import.read_values(&mut numbered(), sink), on_checked, send);
@@ -77,14 +84,17 @@ impl Source {
 
 fn twice(
     pass: &mut dyn FnMut(Sink<'_>) -> Result<Format, Error>,
-    on_checked: &dyn Fn(Format),
+    on_checked: OnChecked<'_>,
     send: Sink<'_>,
 ) -> Result<(), Error> {
     let mut left = 0_u64;
-    on_checked(pass(&mut |_| {
+    let mut tombstones = Tombstones::default();
+    let format = pass(&mut |(_, record)| {
         left += 1;
+        tombstones.note(&record);
         Ok(())
-    })?);
+    })?;
+    on_checked(format, tombstones);
     let changed = || Error::Input("the file has changed while it was read".to_owned());
     let outcome = pass(&mut |record| {
         left = left.checked_sub(1).ok_or_else(changed)?;

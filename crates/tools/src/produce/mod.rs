@@ -8,9 +8,10 @@ use std::sync::{Arc, OnceLock};
 
 use barnabas_schema_client::Registry;
 use bytes::Bytes;
-use client::{Header, Producer, ProducerConfig, ProducerRecord};
+use client::{Admin, Header, Producer, ProducerConfig, ProducerRecord};
 use record_files::{
-    Encoder, Error, Format, Import, Numbered, Options, Plan, Progress, Schemas, Summary, Target, Warnings,
+    Encoder, Error, Format, Import, Numbered, Options, Plan, Progress, Schemas, Summary, Target, Tombstones,
+    Warnings,
 };
 use serde_json::json;
 use tokio::sync::mpsc::{self, Receiver};
@@ -40,7 +41,22 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
             "number",
             "The line with the names of the columns of CSV (default: found in the file).",
         ),
+        text(
+            "columns",
+            "name,…",
+            "The columns of CSV that has no header. With --header-line, they replace its names. An empty name leaves its column out.",
+        ),
         text("null", "text", "A cell of CSV with this text and without quotes is null."),
+        text(
+            "decimal-separator",
+            "character",
+            "A comma for numbers in CSV such as 1.234,5, or a point for 1,234.5 (default: a point, and no groups).",
+        ),
+        text(
+            "date-order",
+            "dmy|mdy",
+            "Whether the day or the month comes first in dates of CSV such as 01/02/2026.",
+        ),
         text("time-zone", "zone", "The zone of the timestamps in CSV that have no offset, such as UTC."),
         text(
             "epoch-unit",
@@ -51,7 +67,10 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
         text("key", "text", "The key of all records."),
         text("key-field", "name", "Takes the key from this field of JSON or this column of CSV."),
         text("key-separator", "text", "Takes the key from the start of each line, up to this text."),
-        flag("tombstone", "With --key: writes one record without a value."),
+        flag(
+            "tombstone",
+            "With --key: deletes the key, with a record without a value in each partition that has the key.",
+        ),
         text("header", "name=value", "A header of all records. Can be repeated."),
         integer("partition", "number", "The partition (default: by the key)."),
         flag("keep-partitions", "Writes each record of a dump to the partition that it had."),
@@ -101,8 +120,13 @@ const ALTERNATIVES: [&[&str]; 6] = [
 /// The bytes of the records that are read, and that the producer has not taken yet. A larger record waits alone.
 const QUEUE_BYTES_MAX: usize = 8 << 20;
 
-/// A record with its share of the queue, or the error that ends the input.
-type Queued = Result<(Numbered, OwnedSemaphorePermit), String>;
+enum Queued {
+    /// The whole input is checked, and its records follow.
+    Checked(Tombstones),
+    /// A record with its share of the queue.
+    Record(Numbered, OwnedSemaphorePermit),
+    Failed(String),
+}
 
 pub fn main(arguments: Vec<String>) -> ExitCode {
     crate::options::main(&COMMAND_LINE, arguments, run)
@@ -137,8 +161,10 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         // After a signal, the tool would otherwise go on sending until `delivery.timeout.ms`.
         producer.end_with_runtime();
         let format = Arc::new(OnceLock::new());
-        let sent =
-            send_all(&producer, records(source, Arc::clone(&import), Arc::clone(&format)), &progress).await;
+        let records = records(source, Arc::clone(&import), Arc::clone(&format));
+        // A user who names a partitioner knows where the keys are.
+        let searcher = (!properties.contains_key("partitioner")).then_some(&admin);
+        let sent = send_all(&producer, searcher, &import, records, &progress).await;
         // A signal must not be lost while the brokers are awaited.
         let is_interrupted = matches!(sent, Err(ToolExit::Code(_)));
         let signal = async { if is_interrupted { interrupted_later().await } else { interrupted().await } };
@@ -166,7 +192,10 @@ fn options(parsed: &Parsed) -> Result<Options, ToolExit> {
         key_separator: text("key-separator")?.map(with_tab),
         delimiter: text("delimiter")?,
         header_line: parsed.number("header-line")?,
+        columns: text("columns")?,
         null: text("null")?,
+        decimal_separator: text("decimal-separator")?,
+        date_order: text("date-order")?,
         time_zone: text("time-zone")?,
         epoch_unit: text("epoch-unit")?,
         allow_rounding: parsed.has("allow-rounding"),
@@ -221,28 +250,47 @@ fn records(source: Source, import: Arc<Import>, format: Arc<OnceLock<Format>>) -
                 .block_on(Arc::clone(&capacity).acquire_many_owned(bytes))
                 .expect("it is never closed");
             sender
-                .blocking_send(Ok(((line, record), permit)))
+                .blocking_send(Queued::Record((line, record), permit))
                 .map_err(|error| Error::Input(error.to_string()))
         };
-        if let Err(error) = source.read(&import, &|found| _ = format.set(found), &mut send) {
+        let on_checked = |found, tombstones| {
+            _ = format.set(found);
+            _ = sender.blocking_send(Queued::Checked(tombstones));
+        };
+        if let Err(error) = source.read(&import, &on_checked, &mut send) {
             // If sending has stopped, that has its own message.
-            _ = sender.blocking_send(Err(format!("{}: {error}", source.name())));
+            _ = sender.blocking_send(Queued::Failed(format!("{}: {error}", source.name())));
         }
     });
     receiver
 }
 
-/// Ends at the end of the input, at a signal, or at the first record that fails.
+/// Ends at the end of the input, at a signal, or at the first record that fails. `searcher` looks for the keys of tombstones.
 async fn send_all(
     producer: &Producer,
+    searcher: Option<&Admin>,
+    import: &Import,
     mut records: Receiver<Queued>,
     progress: &Arc<Progress>,
 ) -> Result<(), ToolExit> {
     let sending = async {
+        let mut tombstones = Tombstones::default();
         while let Some(queued) = records.recv().await {
-            let (record, _permit) = queued.map_err(ToolExit::Error)?;
-            if !progress.send(producer, record).await {
-                break;
+            match queued {
+                Queued::Checked(noted) => {
+                    let Some(admin) = searcher else { continue };
+                    tombstones = noted;
+                    let Import { template, target, warnings, .. } = import;
+                    let located =
+                        tombstones.locate(admin, &template.topic, target.partitions, warnings).await;
+                    located.map_err(|cause| ToolExit::error(format!("Nothing was sent: {cause}.")))?;
+                }
+                Queued::Record(record, _permit) => {
+                    if !progress.send(producer, record, &tombstones).await {
+                        break;
+                    }
+                }
+                Queued::Failed(reason) => return Err(ToolExit::Error(reason)),
             }
         }
         Ok(())

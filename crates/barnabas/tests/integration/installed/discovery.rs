@@ -43,6 +43,8 @@ fn an_ordinary_user_writes_with_schemas_and_is_told_when_that_fails() {
     assert!(!shop(1, "produce orders --value 5", "seem to have a schema").contains("-url"));
     user.run(0, r"printf '\0\0\0\0\1abc' > long");
     shop(0, "produce notes --raw --format binary --file long", "");
+    assert!(!shop(1, "produce notes --value text", "use --raw").contains("seem to have"));
+    shop(0, "produce notes --raw --value text", "");
     shop(0, "produce notes --value text", "written without a schema");
     shop(
         1,

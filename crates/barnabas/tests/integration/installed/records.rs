@@ -78,9 +78,10 @@ fn records_keep_their_keys_headers_and_bytes() {
     run(&user, 1, "barnabas topics alter t --delete-config retention.mss", "did you mean retention.ms?");
     run(&user, 0, "barnabas topics alter t --config cleanup.policy=compact retention.ms=3d", "Changed");
     run(&user, 0, "barnabas topics describe t", "retention.ms=259200000");
-    run(&user, 1, "barnabas produce t --value keyless", "Wrote 0 records to t. 1 failed.");
+    run(&user, 1, "barnabas produce t --value keyless", "no key, which a compacted topic needs");
     // The input stays open.
-    run(&user, 1, "mkfifo pipe; exec 3<>pipe; echo keyless >&3; barnabas produce t <&3", "1 failed.");
+    let too_large = r"printf '%2000000s\n' >&3 & barnabas produce t --key k -X max.request.size=3000000 <&3";
+    run(&user, 1, &format!("mkfifo pipe; exec 3<>pipe; {too_large}"), "Wrote 0 records to t. 1 failed.");
     let interrupt =
         "until barnabas consume big --last 1 | grep -q sent; do sleep 0.1; done; kill $!; wait $!";
     let line = format!("exec 3<>pipe; echo sent >&3; barnabas produce big <&3 & {interrupt}");
@@ -101,6 +102,26 @@ fn records_keep_their_keys_headers_and_bytes() {
         "keys of topic t move",
     );
     assert!(!run(&user, 0, "barnabas topics describe t", "PartitionCount: 2").contains("retention.ms"));
+    node.stop();
+}
+
+#[test]
+fn a_tombstone_reaches_the_partition_of_its_key() {
+    let user = User::new();
+    let (node, _) = node_with_profile(&user, "");
+    run(&user, 0, "barnabas topics create t --partitions 4", "");
+    run(
+        &user,
+        0,
+        r"printf 'a:1\nb:1\n' | barnabas produce t --key-separator : -X partitioner=consistent",
+        "",
+    );
+    run(&user, 0, "barnabas produce t --key a --tombstone", "Wrote 1 record");
+    run(&user, 0, r#"echo '{"barnabas_dump":1,"key":"b","value":null}' | barnabas produce t"#, "");
+    assert_eq!(run(&user, 0, "barnabas consume t --keys --partition 3", ""), "a\t1\na\tnull\n");
+    assert_eq!(run(&user, 0, "barnabas consume t --keys --partition 1", ""), "b\t1\nb\tnull\n");
+    run(&user, 0, "barnabas produce t --key a --tombstone -X partitioner=murmur2", "");
+    assert_eq!(run(&user, 0, "barnabas consume t --keys --partition 0", ""), "a\tnull\n");
     node.stop();
 }
 
@@ -253,6 +274,7 @@ fn a_connector_is_created_changed_and_deleted() {
     run(&user, 0, "barnabas topics create a b", "");
     wait_until(|| run(&user, 0, "barnabas connectors list; true", "").starts_with("NAME"));
     run(&user, 0, "barnabas connectors plugins", "FileStreamSource");
+    run(&user, 1, r"echo 'a=^\d' > g; barnabas connectors create c --file g", "Double the backslash");
     run(&user, 1, "barnabas connectors create c --config connector.class=None", "Connect responds with");
     run(
         &user,
@@ -379,6 +401,7 @@ fn likely_typing_mistakes_are_named() {
     run(&user, 1, "barnabas topics create orders 3", "--partitions 3");
     assert_eq!(run(&user, 0, "barnabas topics list", ""), "");
     run(&user, 0, "barnabas topics create orders --config retention.ms=3", "only 3 ms");
+    run(&user, 1, "barnabas topics alter orders --config retention.ms=30", "add the unit ms");
     run(
         &user,
         0,

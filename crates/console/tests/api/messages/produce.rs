@@ -2,7 +2,9 @@
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD;
+use client::{AclOperation, ResourcePattern, ResourceType};
 use serde_json::{Value, json};
+use testkit::wait_until;
 
 use super::{Site, refused};
 
@@ -93,4 +95,71 @@ fn files_are_read_as_people_save_them_and_a_bad_one_sends_nothing() {
     refused(&upload("a.jsonl", dump, json!({ "keep_partitions": true })), 400, "no partition 1");
     assert_eq!(upload("a.jsonl", dump, json!({ "timestamps": "now" })).json["offset"], 8);
     assert_eq!(site.values("t", "key=8&match=equals"), ["milk"]);
+}
+
+#[test]
+fn a_tombstone_goes_to_each_partition_with_its_key_or_is_refused() {
+    let site = Site::secured(&[]);
+    site.create("t", 4);
+    let send = |draft: Value| site.send("POST", "/topics/t/messages", draft);
+    // Java's producer chooses partition 0 for this key.
+    for partition in [1, 3] {
+        send(json!({ "key": "a", "value": "private", "partition": partition }));
+    }
+    let tombstone = json!({ "key": "a", "value": null });
+    assert_eq!(send(tombstone.clone()).status, 200);
+    let (messages, _) = site.read("t", "from=beginning");
+    let deleted = messages.iter().filter(|message| message["value"].is_null());
+    let mut partitions = Vec::from_iter(deleted.map(|message| message["partition"].as_i64().unwrap()));
+    partitions.sort_unstable();
+    assert_eq!(partitions, [1, 3]);
+    assert!(send(json!({ "key": "typo", "value": null })).text.contains("deletes nothing"));
+
+    let post = |user, path, draft: &Value| site.web.user(user).post(&site.url(path), draft);
+    let topic = || ResourcePattern::literal(ResourceType::Topic, "t");
+    site.allow("ann", AclOperation::Write, topic());
+    site.allow("bob", AclOperation::Read, topic());
+    wait_until(|| post("ann", "/topics/t/messages", &tombstone).status == 422);
+    refused(
+        &post("ann", "/topics/t/messages", &tombstone),
+        422,
+        "Java's producer chooses 0, librdkafka (Python, .NET) 3",
+    );
+    wait_until(|| post("bob", "/topics/t/drafts/preview", &json!({ "value": "v" })).text.contains("Write"));
+}
+
+#[test]
+fn an_edit_keeps_the_fields_that_its_schema_lacks() {
+    let site = Site::start();
+    site.create("t", 1);
+    // The text BAD, the double -0.0, and an unknown field.
+    let bytes = b"\x0a\x03BAD\x11\0\0\0\0\0\0\0\x80\x1a\x06COUPON";
+    site.send(
+        "POST",
+        "/topics/t/messages",
+        json!({ "value": BASE64_STANDARD.encode(bytes), "value_encoding": "base64" }),
+    );
+    let file = json!({ "name": "o.proto", "text": "syntax = 'proto3'; message O { string status = 1; double d = 2; }" });
+    let original = json!({ "partition": 0, "offset": 0, "files": { "value_files": [file] } });
+    let mut edit =
+        json!({ "value": r#"{"status":"FIX","d":0}"#, "value_encoding": "original", "original": original });
+    let preview = site.send("POST", "/topics/t/drafts/preview", edit.clone());
+    assert!(preview.text.contains("FIX") && preview.text.contains("keeps 8 bytes"), "{}", preview.text);
+    site.send("POST", "/topics/t/messages", edit.clone());
+    let sent = site.get("/topics/t/partitions/0/messages/1").json;
+    assert_eq!(sent["value"]["base64"], BASE64_STANDARD.encode([b"\x0a\x03FIX", &bytes[5..]].concat()));
+    edit["original"] = Value::Null;
+    refused(&site.send("POST", "/topics/t/messages", edit), 400, "needs an `original`");
+}
+
+#[test]
+fn without_a_registry_text_is_not_put_among_values_with_a_schema() {
+    let site = Site::start();
+    site.create("t", 1);
+    let send = |value, encoding| {
+        site.send("POST", "/topics/t/messages", json!({ "value": value, "value_encoding": encoding }))
+    };
+    send("000000000102", "hex");
+    refused(&send("tea", "auto"), 400, "seem to have a schema");
+    assert_eq!(send("tea", "text").status, 200);
 }

@@ -1,0 +1,160 @@
+//! Finds the partitions for tombstones. A tombstone deletes its key only from its own partition, and producers differ in
+//! the partition that they choose for a key. So it goes to each partition that has a value with its key.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+
+use bytes::Bytes;
+use client::{Admin, ConsumerRecord, Error, ProducerRecord, partition_of_key};
+
+use crate::Warnings;
+use crate::existing::Existing;
+use crate::warnings::warn_once;
+
+/// A topic with so few offsets is searched completely. That also finds keys from before it has gained partitions.
+const SMALL_TOPIC_OFFSETS: i64 = 1_000_000;
+
+/// The tombstones of an input that name no partition.
+#[derive(Default)]
+pub struct Tombstones {
+    /// The partitions that have each key.
+    partitions: HashMap<Bytes, BTreeSet<i32>>,
+    /// Whether the input has values too, which a later tombstone of the input must reach.
+    has_values: bool,
+}
+
+impl Tombstones {
+    /// Takes each record of the input, before any is sent.
+    pub fn note(&mut self, record: &ProducerRecord) {
+        match key_to_delete(record) {
+            Some(key) => _ = self.partitions.entry(key.clone()).or_default(),
+            None => self.has_values = true,
+        }
+    }
+
+    /// Searches a topic with `count` partitions for the keys. The error is a text for the user.
+    pub async fn locate(
+        &mut self,
+        admin: &Admin,
+        topic: &str,
+        count: i32,
+        warnings: &Warnings,
+    ) -> Result<(), String> {
+        if self.partitions.is_empty() || count == 1 {
+            return Ok(());
+        }
+        if let Err(error) = Box::pin(self.search(admin, topic, count, warnings)).await {
+            return Err(self.refusal(&error.to_string(), count));
+        }
+        for (key, partitions) in &mut self.partitions {
+            if self.has_values {
+                partitions.insert(partition_of_key(key, count));
+            } else if partitions.is_empty() {
+                warn_once!(
+                    warnings,
+                    "The topic has no value with the key of a tombstone, so that deletes nothing. Check the key's \
+                     spelling and format."
+                );
+            } else if partitions.len() > 1 {
+                warn_once!(warnings, "A key is in the partitions {partitions:?}, so each gets a tombstone.");
+            }
+        }
+        Ok(())
+    }
+
+    /// Says that the search has failed, and how to do without it.
+    pub fn refusal(&self, cause: &str, count: i32) -> String {
+        let remedy = match Vec::from_iter(self.partitions.keys().take(2))[..] {
+            [key] if !self.has_values => {
+                let [java, librdkafka, sarama] = usual_partitions(key, count);
+                format!(
+                    "Name the key's --partition: Java's producer chooses {java}, librdkafka (Python, .NET) \
+                     {librdkafka}, and Sarama {sarama}"
+                )
+            }
+            _ => "Add --keep-partitions or --partition".to_owned(),
+        };
+        format!(
+            "a tombstone must go to the partition that has its key, and the topic cannot be searched for that: {}. {remedy}",
+            cause.trim_end_matches('.')
+        )
+    }
+
+    /// Empty if the producer chooses the partition.
+    pub(crate) fn partitions_of(&self, record: &ProducerRecord) -> Vec<i32> {
+        key_to_delete(record)
+            .and_then(|key| self.partitions.get(key))
+            .into_iter()
+            .flatten()
+            .copied()
+            .collect()
+    }
+
+    async fn search(
+        &mut self,
+        admin: &Admin,
+        topic: &str,
+        count: i32,
+        warnings: &Warnings,
+    ) -> Result<(), Error> {
+        let existing = Existing::describe(admin, topic).await?;
+        let offsets: i64 = existing.ranges.values().map(|range| range.end - range.start).sum();
+        let mut first: BTreeSet<i32> =
+            self.partitions.keys().flat_map(|key| usual_partitions(key, count)).collect();
+        if offsets <= SMALL_TOPIC_OFFSETS {
+            first.extend(existing.ranges.keys());
+        } else {
+            warn_once!(
+                warnings,
+                "The topic has up to {offsets} records, which are searched for the keys to delete. --partition skips that."
+            );
+        }
+        self.read(&existing, &first).await?;
+        // A producer with a partitioner of its own may have written the key.
+        if !self.has_values && self.partitions.values().any(BTreeSet::is_empty) {
+            self.read(&existing, &(0..count).filter(|partition| !first.contains(partition)).collect())
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn read(&mut self, existing: &Existing, partitions: &BTreeSet<i32>) -> Result<(), Error> {
+        let mut ranges = BTreeMap::new();
+        for partition in partitions {
+            let offline = || Error::Disconnected(format!("partition {partition} is not available"));
+            ranges.insert(*partition, existing.ranges.get(partition).ok_or_else(offline)?.clone());
+        }
+        let has_several_keys = self.partitions.len() > 1;
+        let mut wants_more = |record: &ConsumerRecord| {
+            if record.value.is_some()
+                && let Some(found) = record.key.as_ref().and_then(|key| self.partitions.get_mut(key))
+            {
+                found.insert(record.partition);
+                return has_several_keys;
+            }
+            true
+        };
+        existing.read(ranges, &mut wants_more).await
+    }
+}
+
+fn key_to_delete(record: &ProducerRecord) -> Option<&Bytes> {
+    if record.value.is_none() && record.partition.is_none() { record.key.as_ref() } else { None }
+}
+
+/// The partitions that the default partitioners of Java, librdkafka and Sarama choose.
+fn usual_partitions(key: &[u8], count: i32) -> [i32; 3] {
+    let crc32 = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32IsoHdlc, key) as u32;
+    let step = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
+    let fnv1a = key.iter().fold(0x811c_9dc5, step).cast_signed().unsigned_abs();
+    let of_hash = |hash: u32| (hash % count.cast_unsigned()).cast_signed();
+    [partition_of_key(key, count), of_hash(crc32), of_hash(fnv1a)]
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn the_hashes_are_those_of_other_clients() {
+        // CRC-32 gives 0xe8b7be43 for this key, and FNV-1a gives 0xe40c292c.
+        assert_eq!(super::usual_partitions(b"a", 1000)[1..], [907, 76]);
+    }
+}
