@@ -30,5 +30,10 @@ fn of_file(path: &Path) -> Vec<String> {
     }
     let bytes = std::fs::read(path).unwrap_or_default();
     let is_json = text::decode(&bytes).is_ok_and(|text| text::trim(&text).starts_with(['{', '[']));
-    if is_json { Vec::new() } else { text::mistakes::warnings(path, &bytes) }
+    if is_json {
+        return Vec::new();
+    }
+    let losses =
+        tools::properties_losses(&bytes).into_iter().map(|loss| format!("{}: {loss}", path.display()));
+    text::mistakes::warnings(path, &bytes).into_iter().chain(losses).collect()
 }

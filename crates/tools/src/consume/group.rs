@@ -1,17 +1,18 @@
 //! Reads as a member of a consumer group.
 //!
 //! Whenever this module waits, the consumer's positions lie just behind the records that are printed or filtered out.
-//! So they can be committed at any time, also after a signal or an error.
+//! So they can be committed at any time, also after a signal or an error. With a pipe, its reader must have them first.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
-use client::{Consumer, ConsumerRecord, Error, ErrorCode, Rebalance, TopicPartition};
+use client::{Committed, Consumer, ConsumerRecord, Error, ErrorCode, Rebalance, TopicPartition};
 
+use super::pipe;
 use super::printer::{self, Printer};
 use super::reader::{METADATA_INTERVAL, POLL_TIMEOUT, Ranges, Reader, STALL_TIMEOUT, partition_of};
 use crate::interrupted::{interrupted, interrupted_later};
-use crate::output::note;
+use crate::output::{SIGPIPE_EXIT_CODE, note};
 use crate::{ToolExit, connecting, tool_exit};
 
 /// A join normally takes some seconds.
@@ -19,6 +20,10 @@ const STALL_WARNING: Duration = Duration::from_secs(10);
 /// In a cooperative group, a new member gets its partitions only in a second rebalance.
 const SECOND_REBALANCE_TIME: Duration = Duration::from_secs(7);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// A commit waits for the reader of a pipe, so a steady stream has few of them.
+const PIPE_COMMIT_INTERVAL: Duration = Duration::from_secs(5);
+/// How long the reader of a pipe may take after a signal or an error.
+const PIPE_CLOSE_TIMEOUT: Duration = Duration::from_secs(3);
 
 struct Member<'a> {
     group: &'a str,
@@ -26,6 +31,7 @@ struct Member<'a> {
     consumer: Consumer,
     ranges: Ranges,
     follows: bool,
+    has_pipe: bool,
     /// The offset of each partition that needs no commit: the last committed one, or the one at which reading began.
     committed: BTreeMap<TopicPartition, i64>,
     /// Why the last commit has failed, if a later one may succeed.
@@ -54,6 +60,7 @@ pub async fn print(
         consumer,
         ranges,
         follows,
+        has_pipe: pipe::is_output(),
         committed: BTreeMap::new(),
         commit_error: None,
         assigned_at: None,
@@ -63,8 +70,9 @@ pub async fn print(
         stop = interrupted() => Err(stop),
         outcome = member.run(printer) => outcome,
     };
+    let is_pipe_closed = matches!(outcome, Err(ToolExit::Code(SIGPIPE_EXIT_CODE)));
     let closed = tokio::select! {
-        closed = tokio::time::timeout(CLOSE_TIMEOUT, member.close()) => closed.ok(),
+        closed = tokio::time::timeout(CLOSE_TIMEOUT, member.close(is_pipe_closed)) => closed.ok(),
         _ = interrupted_later() => None,
     };
     let unconfirmed = "The brokers have not confirmed the end, so the group may get the last records again.";
@@ -79,6 +87,7 @@ impl Member<'_> {
         self.consumer.take_rebalances();
         let mut progress_at = Instant::now();
         let mut metadata_at = Instant::now();
+        let mut committed_at = Instant::now();
         let mut has_warned = false;
         while printer.wants_more() {
             if self.follows && metadata_at.elapsed() > METADATA_INTERVAL {
@@ -96,7 +105,13 @@ impl Member<'_> {
             let has_records = !records.is_empty();
             self.print(records, printer)?;
             self.take_resets();
-            self.commit().await?;
+            // A poll that precedes a rebalance has no records.
+            let is_busy = has_records && !self.has_reached_ends();
+            if !self.has_pipe || !is_busy || committed_at.elapsed() > PIPE_COMMIT_INTERVAL {
+                self.wait_for_reader().await?;
+                self.commit().await?;
+                committed_at = Instant::now();
+            }
             if self.take_rebalances() || has_records {
                 progress_at = Instant::now();
             }
@@ -116,7 +131,12 @@ impl Member<'_> {
             }
         }
         self.warn_of_other_members();
-        Ok(())
+        self.wait_for_reader().await?;
+        self.commit().await
+    }
+
+    async fn wait_for_reader(&mut self) -> Result<(), ToolExit> {
+        if self.has_pipe && !self.moved().is_empty() { pipe::wait_until_read().await } else { Ok(()) }
     }
 
     /// Prints records, and moves the consumer back to those that are not printed.
@@ -156,12 +176,17 @@ impl Member<'_> {
         self.consumer.assignment().all(is_done)
     }
 
-    /// Commits the positions that have moved.
-    async fn commit(&mut self) -> Result<(), ToolExit> {
+    /// The positions that need a commit.
+    fn moved(&mut self) -> BTreeMap<TopicPartition, Committed> {
         let mut moved = self.consumer.positions();
         moved.retain(|partition, position| {
             *self.committed.entry(partition.clone()).or_insert(position.offset) != position.offset
         });
+        moved
+    }
+
+    async fn commit(&mut self) -> Result<(), ToolExit> {
+        let moved = self.moved();
         if moved.is_empty() {
             return Ok(());
         }
@@ -230,8 +255,18 @@ impl Member<'_> {
     }
 
     /// Commits, and leaves the group so that other members need not wait for this one.
-    async fn close(mut self) -> Result<(), ToolExit> {
-        let outcome = self.commit().await;
+    async fn close(mut self, is_pipe_closed: bool) -> Result<(), ToolExit> {
+        let mut outcome = Ok(());
+        if !is_pipe_closed
+            && matches!(tokio::time::timeout(PIPE_CLOSE_TIMEOUT, self.wait_for_reader()).await, Ok(Ok(())))
+        {
+            outcome = self.commit().await;
+        } else {
+            note!(
+                "WARN The pipe's reader may not have taken all records, so the last ones are not committed, and the group \
+                 gets them again. To take only some records, use --max without head."
+            );
+        }
         self.report_commit_error();
         crate::connecting::close_consumer(self.consumer).await;
         outcome
