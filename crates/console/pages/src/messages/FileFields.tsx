@@ -62,7 +62,12 @@ export function FileFields({ value: upload, onChange }: { value: Upload; onChang
           <div class="fields">
             {text("delimiter", t.byKey)}
             {number("header_line", t.byKey)}
+            {text("columns", "id,name")}
             {text("null", t.nullHint)}
+          </div>
+          <div class="fields">
+            {choice("decimal_separator", [",", "."])}
+            {choice("date_order", ["dmy", "mdy"])}
             {text("time_zone", t.optional)}
             {choice("epoch_unit", ["s", "ms", "us", "ns"])}
           </div>

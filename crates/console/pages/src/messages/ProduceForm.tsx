@@ -16,7 +16,6 @@ import {
   NumberInput,
   Segments,
   Select,
-  send,
   TextArea,
   TextInput,
   toast,
@@ -25,8 +24,8 @@ import {
   withQuery,
 } from "../kit";
 import type { Registry, SubjectRow } from "../schemas/api";
-import type { Sent } from "./api";
-import { bodyOf, type Draft, emptyDraft, type Header, ownPartition, valueEncodingOf } from "./draft";
+import { bodyOf, type Draft, emptyDraft, type Header, ownPartition, sendMessages, valueEncodingOf } from "./draft";
+import { EditPreview } from "./EditPreview";
 import { FileFields } from "./FileFields";
 import { SchemaFields } from "./schemas";
 import { t } from "./texts";
@@ -45,6 +44,8 @@ export function ProduceForm({ topic, partitionCount, edited, onSent }: Props) {
   // A file has its own draft: a proposed key or schema must not replace those of a dump.
   const [uploaded, setUploaded] = useState<Draft>({ ...emptyDraft(topic), kind: "file" });
   const [sentUpload, setSentUpload] = useState<Draft>();
+  // An edit is sent only after its changes are shown.
+  const [reviewed, setReviewed] = useState<Draft>();
   const isFile = typed.kind === "file";
   const draft = isFile ? uploaded : typed;
   const [warnings, setWarnings] = useState<string[]>([]);
@@ -80,13 +81,11 @@ export function ProduceForm({ topic, partitionCount, edited, onSent }: Props) {
     setDraft((old) => ({ ...old, kind, value: old.value === examples.current.value ? oneLine(old.value) : old.value }));
   const produce = async () => {
     setWarnings([]);
-    const sent = await send<Sent>("POST", api`/topics/${topic}/messages`, await bodyOf(draft));
+    const sent = await sendMessages(api`/topics/${topic}/messages`, await bodyOf(draft));
     toast(visibleText(t.sent(sent)));
     setWarnings(sent.warnings ?? []);
     setSentUpload(draft);
     onSent();
-    // The dialog of an edited message has closed by now.
-    if (edited) for (const warning of sent.warnings ?? []) toast(warning, "bad");
   };
   const isOne = draft.kind === "one";
   const texts = [
@@ -95,11 +94,16 @@ export function ProduceForm({ topic, partitionCount, edited, onSent }: Props) {
     ...(isFile ? [] : [["text", t.text] as const]),
     ...(hasRegistry || edited ? [["schema", t.withSchema] as const] : []),
   ];
-  const encodings = [...texts, ["hex", "hex"] as const, ["base64", "base64"] as const];
+  const encodings = (first: string | undefined) => [
+    ...(first === "original" ? [["original", t.asOriginal] as const] : []),
+    ...texts,
+    ["hex", "hex"] as const,
+    ["base64", "base64"] as const,
+  ];
   const lastPartition = partitionCount && partitionCount - 1;
   const schemaError = lookupError ?? registry.error;
   return (
-    <Form submit={t.send} onSubmit={produce} onCancel={edited && closeDialog}>
+    <Form submit={t.send} onSubmit={produce} onCancel={edited && closeDialog} disabled={edited && reviewed !== draft}>
       <div class="toolbar">
         {!edited && (
           <Segments label={t.produce} options={Object.entries(t.kinds)} value={draft.kind} onChange={setKind} />
@@ -144,11 +148,15 @@ export function ProduceForm({ topic, partitionCount, edited, onSent }: Props) {
           />
         </Field>
         <Field label={t.keyEncoding}>
-          <Select options={encodings} {...bound("keyEncoding")} />
+          <Select options={encodings(edited?.keyEncoding)} {...bound("keyEncoding")} />
         </Field>
         {(isOne || hasRegistry) && (
           <Field label={t.valueEncoding}>
-            <Select options={isOne ? encodings : texts} {...bound("valueEncoding")} value={valueEncodingOf(draft)} />
+            <Select
+              options={isOne ? encodings(edited?.valueEncoding) : texts}
+              {...bound("valueEncoding")}
+              value={valueEncodingOf(draft)}
+            />
           </Field>
         )}
         {!isOne && (
@@ -172,6 +180,9 @@ export function ProduceForm({ topic, partitionCount, edited, onSent }: Props) {
         />
       )}
       <HeaderRows {...bound("headers")} />
+      {draft.original && (
+        <EditPreview topic={topic} draft={draft} original={draft.original.message} onShown={setReviewed} />
+      )}
       {draft.upload.file && draft !== sentUpload && <UploadPreview topic={topic} draft={draft} />}
       {(!isFile || draft === sentUpload) &&
         warnings.map((warning) => (

@@ -13,14 +13,13 @@ import {
   FormDialog,
   messageOf,
   NumberInput,
-  send,
   showDialog,
   TextInput,
   toast,
   useLoad,
 } from "../kit";
-import { type MessageProps, messageUrl, type Sent, wholeMessage } from "./api";
-import { draftOf } from "./draft";
+import { type MessageProps, messageUrl, wholeMessage } from "./api";
+import { draftOf, sendMessages } from "./draft";
 import { ProduceForm } from "./ProduceForm";
 import { t } from "./texts";
 
@@ -36,7 +35,7 @@ export function ResendDialog({ topic: own, message }: MessageProps) {
   const resend = async () => {
     const body = { topic: topic.trim(), partition, check_schemas: !(isForced && refused === topic) };
     try {
-      toast(t.sent(await send<Sent>("POST", `${messageUrl(own, message)}/resend`, body)));
+      toast(t.sent(await sendMessages(`${messageUrl(own, message)}/resend`, body)));
     } catch (error) {
       if (error instanceof ApiError && error.status === 409) {
         setRefused(topic);
@@ -72,7 +71,7 @@ export async function editMessage(props: MessageProps) {
     showDialog(
       <Dialog title={t.edit} isWide>
         <p class="muted">{t.editHint}</p>
-        <ProduceForm topic={props.topic} edited={draftOf(props.topic, message)} onSent={closeDialog} />
+        <ProduceForm topic={props.topic} edited={draftOf({ ...props, message })} onSent={closeDialog} />
       </Dialog>,
     );
   } catch (error) {

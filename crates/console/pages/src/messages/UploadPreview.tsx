@@ -1,5 +1,6 @@
 // The first messages that a file would give. The server reads the whole file as for sending, so mistakes show too.
 
+import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { api, ErrorNotice, Notice, request, Spinner, Table, visibleText } from "../kit";
 import { type Message, postOf } from "./api";
@@ -17,7 +18,36 @@ interface Previewed {
   warnings: string[];
 }
 
+interface Props {
+  topic: string;
+  draft: Draft;
+  title: (previewed: Previewed) => string;
+  /** The title of an error. */
+  failure: string;
+  onShown?: (draft: Draft) => void;
+  children: (messages: Message[]) => ComponentChildren;
+}
+
 export function UploadPreview({ topic, draft }: { topic: string; draft: Draft }) {
+  const title = ({ count, messages, schema }: Previewed) => t.previewOf(count, messages.length, schema);
+  return (
+    <ServerPreview topic={topic} draft={draft} title={title} failure={t.previewFailed}>
+      {(messages) => (
+        <Table
+          rows={messages}
+          rowKey={(message) => messages.indexOf(message)}
+          columns={[
+            { title: t.key, cell: (message) => <KeyPreview message={message} /> },
+            { title: t.value, cell: (message) => <ValuePreview message={message} /> },
+          ]}
+        />
+      )}
+    </ServerPreview>
+  );
+}
+
+/** The messages that the server makes of a draft, with its warnings, or its refusal. */
+export function ServerPreview({ topic, draft, title, failure, onShown, children }: Props) {
   const [last, setLast] = useState<{ draft?: Draft; data?: Previewed; error?: unknown }>({});
   useEffect(() => {
     const running = new AbortController();
@@ -32,25 +62,19 @@ export function UploadPreview({ topic, draft }: { topic: string; draft: Draft })
       running.abort();
     };
   }, [topic, draft]);
+  useEffect(() => last.draft && onShown?.(last.draft), [last]);
   const { data, error } = last;
   if (last.draft !== draft) return <Spinner />;
-  if (!data) return <ErrorNotice error={error} title={t.previewFailed} />;
+  if (!data) return <ErrorNotice error={error} title={failure} />;
   return (
     <section class="stack messages" aria-label={t.preview}>
-      <strong>{visibleText(t.previewOf(data.count, data.messages.length, data.schema))}</strong>
+      <strong>{visibleText(title(data))}</strong>
       {data.warnings.map((warning) => (
         <Notice tone="warn" key={warning}>
           {visibleText(warning)}
         </Notice>
       ))}
-      <Table
-        rows={data.messages}
-        rowKey={(message) => data.messages.indexOf(message)}
-        columns={[
-          { title: t.key, cell: (message) => <KeyPreview message={message} /> },
-          { title: t.value, cell: (message) => <ValuePreview message={message} /> },
-        ]}
-      />
+      {children(data.messages)}
     </section>
   );
 }

@@ -59,7 +59,7 @@ function wholeText({ schema, references, metadata, rule_set }: Version): string[
   return [...linesOf(schema), ...more];
 }
 
-function compare(before: string[], after: string[]): Line[] {
+export function compare(before: string[], after: string[]): Line[] {
   // A field that is added at the end gives the line before it a comma, which is no change.
   const bare = (lines: string[]) => lines.map((line) => line.replace(/,$/, ""));
   const runs = diffArrays(bare(before), bare(after), { maxEditLength: CHANGES_MAX }) ?? [
