@@ -37,7 +37,8 @@ pub const FORMS: &[Form] = &[
     form("produce", "", "produce", &["--topic", "{}"]).for_name("TOPIC").about(
         "Writes records: one for each line, JSON value, row of CSV or record of a dump. If the topic has a schema, they are encoded with it.",
         &["value", "file", "format", "delimiter", "encoding", "key", "key-field", "key-separator", "tombstone", "header",
-          "header-line", "null", "time-zone", "epoch-unit", "keep-partitions", "timestamps", "from-topic", "skip", "allow-rounding",
+          "header-line", "columns", "null", "decimal-separator", "date-order",
+          "time-zone", "epoch-unit", "keep-partitions", "timestamps", "from-topic", "skip", "allow-rounding",
           "partition", "subject", "message", "raw", "json", "schema-registry-url", "command-property"],
     ),
     form("consume", "", "consume", &["--topic", "{}"]).for_name("[TOPIC]...").about(

@@ -244,6 +244,9 @@ fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
     run(&user, 0, "barnabas produce t --file b.json --key-field id", "1 record");
     let expected = "茶\t{\"id\":\"茶\",\"count\":null,\"amount\":\"12.50\"}\n007\t{\"id\":\"007\",\"count\":2,\"amount\":\"0.10\"}\n";
     assert_eq!(run(&user, 0, "barnabas consume t --keys", ""), expected);
+    let local = "echo 'c;;1.234,5' | barnabas produce t --format csv --delimiter ';' --skip 1";
+    run(&user, 1, local, "--columns");
+    run(&user, 0, &format!("{local} --columns id,,amount --decimal-separator , --date-order dmy"), "Wrote 0");
     run(&user, 0, "barnabas consume t --raw --max 1 | od -An -tx1", " 04 04 e2 0a");
     run(&user, 0, r"printf '\0\0\0\0\77a' | barnabas produce t --raw", "");
     run(&user, 1, "barnabas consume t --last 1", "Offset 2 of partition 0 names an unknown schema");
