@@ -147,7 +147,9 @@ pub struct Writer {
 
 impl Writer {
     pub fn start(cluster: &Cluster) -> Writer {
-        let producer = Producer::new(cluster.clone(), ProducerConfig::default());
+        // A producer closes its connection when the leader moves, which would fail the test's other requests.
+        let cluster = Cluster::with_options(cluster.options().clone());
+        let producer = Producer::new(cluster, ProducerConfig::default());
         let is_stopped = Arc::new(AtomicBool::new(false));
         let stop = Arc::clone(&is_stopped);
         let task = tokio::spawn(async move {
