@@ -71,7 +71,8 @@ export const t = defineTexts(
     added: (count: number) => `The topic has ${counted(count, "partition")}`,
     empty: "Empty",
     emptyTopic: "Empty topic",
-    emptyWarning: "This deletes all records of the topic for good. Its settings and partitions stay.",
+    emptyWarning:
+      "This deletes all records of the topic for good. Its settings and partitions stay. Backups keep the records until they expire, and MirrorMaker's copies keep them too.",
     emptied: (count: number) => `${counted(count, "record")} deleted`,
     notEmptied: (count: number, reason: string) => `${counted(count, "partition")} could not be emptied: ${reason}`,
     deleteTopic: "Delete topic",
@@ -191,7 +192,8 @@ export const t = defineTexts(
     added: (count) => `此主题现有 ${formatNumber(count)} 个分区`,
     empty: "清空",
     emptyTopic: "清空主题",
-    emptyWarning: "此操作会永久删除主题中的所有消息，配置和分区保持不变。",
+    emptyWarning:
+      "此操作会永久删除主题中的所有消息，配置和分区保持不变。备份在过期前仍保留这些消息，MirrorMaker 的副本也会保留。",
     emptied: (count) => `已删除 ${formatNumber(count)} 条消息`,
     notEmptied: (count, reason) => `${formatNumber(count)} 个分区未能清空：${reason}`,
     deleteTopic: "删除主题",
