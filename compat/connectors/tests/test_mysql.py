@@ -146,7 +146,9 @@ STEPS = [
 
 def test_rows_that_are_read_late_have_the_columns_of_their_time(source):
     source.sql("create table t (id int primary key, a varchar(9), b int)")
-    source.start({"table.include.list": rf"{source.name}\.t", "snapshot.mode": "no_data"})
+    # The last steps swap the table and change its key.
+    accepted = {"barnabas.accept.losses": "skipped-changes"}
+    source.start(accepted | {"table.include.list": rf"{source.name}\.t", "snapshot.mode": "no_data"})
     expected = []
     for steps in [STEPS[:4], STEPS[4:]]:
         source.stop()
