@@ -120,6 +120,8 @@ impl MemoryFileSystem {
     fn crash_with(&self, lose: impl FnOnce(&mut State)) {
         let state = &mut *self.state();
         let before = BTreeMap::from_iter(state.tree.file_sizes(0));
+        // A write that failed for lack of space may have left bytes beyond the capacity.
+        state.capacity = state.capacity.max(state.tree.used(0));
         lose(state);
         // A real file system reuses space only when its release is durable, so files that come back have their own.
         for (id, size) in state.tree.file_sizes(0) {
