@@ -8,7 +8,7 @@ import org.apache.kafka.connect.data.*;
 import org.apache.kafka.connect.storage.HeaderConverter;
 
 /**
- * Writes the answers of Kafka's converters into crates/connect-converters/testdata/kafka.txt, whose head explains the
+ * Writes the answers of Kafka's converters into crates/connect/converters/testdata/kafka.txt, whose head explains the
  * format. Arguments: that file, and the number of random cases of each kind.
  */
 public class ConverterCases {

@@ -4,4 +4,4 @@
 set -eu
 here=$(dirname "$0")
 java -Duser.timezone=UTC -Xmx256m -XX:TieredStopAtLevel=1 -cp "$1/*" "$here/ConverterCases.java" \
-    "$here/../../crates/connect-converters/testdata/kafka.txt" "${2:-150}"
+    "$here/../../crates/connect/converters/testdata/kafka.txt" "${2:-150}"

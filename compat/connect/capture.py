@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Records what a worker of Apache Kafka Connect answers and stores. `cargo xtask interop connect` runs it.
 
-    capture.py --class-path JARS --server host:port --table crates/connect/testdata/rest.txt --into compat/connect
+    capture.py --class-path JARS --server host:port --table crates/connect/runtime/testdata/rest.txt --into compat/connect
 
 The worker is distributed and has exactly-once sources. It gets each request of the table, and its answers replace those
 in the table. Then the records of its three topics and the bytes of its group go into the folder.

@@ -176,7 +176,7 @@ func remoteSegments(s settings) (result, error) {
 }
 
 // segmentRecords returns the values that start and finish the upload of a segment with one offset. Their schemas are in
-// crates/barnabas-protocol/schemas/remote_log.
+// crates/wire/protocol/schemas/remote_log.
 func segmentRecords(topic kadm.TopicDetail, offset uint64) [2][]byte {
 	const broker, size, null, noTags, copyStarted, copyFinished = 1, 1 << 20, 0, 0, 0, 1
 	now := uint64(time.Now().UnixMilli())

@@ -4,7 +4,7 @@
 #![allow(dead_code, unreachable_code, unused_imports, unused_mut, unused_variables, clippy::all)]
 
 // The tests in the guide to connectors use it.
-#[path = "../../../crates/connect/examples/counter.rs"]
+#[path = "../../../crates/connect/runtime/examples/counter.rs"]
 mod counter;
 
 include!(concat!(env!("OUT_DIR"), "/examples.rs"));

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use anyhow::{Context, Result};
@@ -39,9 +40,10 @@ fn by_package<'a>(files: impl Iterator<Item = &'a str>) -> Changes {
 }
 
 fn package_of(file: &str) -> Option<String> {
-    let depth = if file.starts_with("crates/") { 2 } else { 1 };
-    let directory = Vec::from_iter(file.split('/').take(depth)).join("/");
-    let manifest = fs::read_to_string(root().join(directory).join("Cargo.toml")).ok()?;
+    let top = Path::new(if file.starts_with("crates/") { "crates" } else { "xtask" });
+    let mut directories = Path::new(file).ancestors().take_while(|directory| directory.starts_with(top));
+    let manifest = directories
+        .find_map(|directory| fs::read_to_string(root().join(directory).join("Cargo.toml")).ok())?;
     let name = manifest.lines().find_map(|line| line.strip_prefix("name = "))?;
     Some(name.trim_matches('"').to_owned())
 }
@@ -53,9 +55,9 @@ mod tests {
     #[test]
     fn files_belong_to_the_package_of_their_directory() {
         let files = [
-            "crates/broker/src/lib.rs",
-            "crates/broker/testdata/a b.txt",
-            "crates/http/Cargo.toml",
+            "crates/node/broker/src/lib.rs",
+            "crates/node/broker/testdata/a b.txt",
+            "crates/base/http-server/Cargo.toml",
             "xtask/src/main.rs",
             "crates/deleted/src/lib.rs",
             "compat/rust/Cargo.toml",

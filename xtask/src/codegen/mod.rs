@@ -37,7 +37,7 @@ type Files = BTreeMap<PathBuf, String>;
 
 impl Codegen {
     pub fn run(self) -> Result<()> {
-        let protocol = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/barnabas-protocol");
+        let protocol = Path::new(env!("CARGO_MANIFEST_DIR")).join("../crates/wire/protocol");
         if let Some(jars) = &self.golden {
             return golden::record(jars, &protocol.join("testdata/golden"));
         }

@@ -15,7 +15,7 @@ use crate::support::shell::root;
 use crate::support::subject::{self, Kind, Settings, Subject};
 use crate::support::test_program::{Target, TestProgram};
 
-const TABLE: &str = "crates/connect/testdata/rest.txt";
+const TABLE: &str = "crates/connect/runtime/testdata/rest.txt";
 const PROGRAMS: &str = "compat/connect";
 
 #[derive(Args)]

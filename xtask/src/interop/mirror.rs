@@ -18,7 +18,7 @@ pub fn run() -> Result<()> {
         command.args(JAVA_SMALL).args(["-Dfile.encoding=UTF-8", "-cp", &class_path, class]);
         command
     };
-    let testdata = root().join("crates/connect-mirror/testdata");
+    let testdata = root().join("crates/connect/connectors/mirror/testdata");
     let facts =
         java("org.apache.kafka.connect.mirror.MirrorFacts").arg(testdata.join("mm2.properties")).output()?;
     ensure!(facts.status.success(), "{}", String::from_utf8_lossy(&facts.stderr));

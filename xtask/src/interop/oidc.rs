@@ -1,5 +1,5 @@
 //! `cargo xtask interop oidc`: tests the console's single sign-on in Chromium, and the brokers' OAUTHBEARER with three
-//! clients, against a real Keycloak. The checks are Node programs in `crates/console/pages/tests/oidc`.
+//! clients, against a real Keycloak. The checks are Node programs in `crates/services/console/pages/tests/oidc`.
 
 use std::process::Command;
 

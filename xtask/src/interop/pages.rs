@@ -1,5 +1,5 @@
 //! `cargo xtask interop pages`: checks the source of the console's pages, and drives the pages with Chromium.
-//! The scenarios are Node programs in `crates/console/pages/tests`.
+//! The scenarios are Node programs in `crates/services/console/pages/tests`.
 
 use std::process::Command;
 

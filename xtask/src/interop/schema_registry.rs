@@ -13,7 +13,7 @@ use crate::support::subject::{self, Kind, Settings};
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// Avro's Java library confirms the tables in crates/schemas/testdata
+    /// Avro's Java library confirms the tables in crates/base/schemas/testdata
     Avro,
     /// Confluent's clients and serializers
     Clients,
@@ -90,7 +90,8 @@ fn serdes_example() -> Result<String> {
 }
 
 fn check_avro() -> Result<()> {
-    let (class_path, tables) = (install::java("schemas/java", &[])?, root().join("crates/schemas/testdata"));
+    let (class_path, tables) =
+        (install::java("schemas/java", &[])?, root().join("crates/base/schemas/testdata"));
     let answers =
         install::quietly(Command::new("java").args(["-cp", &class_path, "AvroInterop"]).arg(&tables))?;
     let stored = fs::read_to_string(tables.join("avro-java.txt"))?;

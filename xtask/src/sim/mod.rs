@@ -66,7 +66,7 @@ pub struct Sim {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Check small quorums under every order of events: crates/raft/src/model
+    /// Check small quorums under every order of events: crates/node/rules/raft/src/model
     Model(model::Model),
 }
 

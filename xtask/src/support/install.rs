@@ -203,7 +203,7 @@ pub fn javascript_in(source: &str) -> Result<PathBuf> {
 pub fn console_pages() -> Result<PathBuf> {
     toolchain::NODE.require()?;
     debian("chromium")?;
-    let pages = root().join("crates/console/pages");
+    let pages = root().join("crates/services/console/pages");
     once(&pages.join("node_modules"), &pages.join("package-lock.json"), || {
         quietly(package_manager("npm").arg("ci").current_dir(&pages)).map(drop)
     })?;

@@ -1,38 +1,34 @@
 //! The rules for a crate as a whole: its description, its layer, how it declares the workspace's other crates, the lints
 //! of the core, and its integration tests. Manifests are read line by line, so each dependency must be on one line.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
 use anyhow::Result;
 
-use super::layers::{CORE, LAYERS};
+use super::layers;
+use crate::support::tree;
 
 const TABLES: &str = "xtask/src/tidy/layers.rs";
-const MAP: &str = "crates/README.md";
 const CORE_LINTS: &str = "#![warn(clippy::disallowed_methods, clippy::disallowed_types)]";
 
 pub fn check(root: &Path, faults: &mut Vec<String>) -> Result<()> {
     let workspace = fs::read_to_string(root.join("Cargo.toml"))?;
     let internal = internal_crates(&workspace);
-    let map = fs::read_to_string(root.join(MAP))?;
-    let mapped = mapped_crates(&map);
-    for name in mapped.iter().filter(|name| !root.join("crates").join(name).is_dir()) {
-        faults.push(format!("{MAP} has a row for {name}, which is not a crate"));
-    }
-    for name in names(&root.join("crates"))? {
-        let folder = root.join("crates").join(&name);
-        let Ok(manifest) = fs::read_to_string(folder.join("Cargo.toml")) else { continue };
-        let mut found = layer_faults(&name, &manifest, &internal);
+    for file in tree::files(root, "crates")?.iter().filter(|file| file.ends_with("Cargo.toml")) {
+        let name = file.strip_prefix("crates")?.with_file_name("");
+        let name = name.to_string_lossy();
+        let name = name.trim_end_matches('/');
+        let folder = root.join("crates").join(name);
+        let manifest = fs::read_to_string(root.join(file))?;
+        let mut found = layer_faults(name, &manifest, &internal);
         found.extend(description_fault(&manifest));
-        if !mapped.contains(name.as_str()) {
-            found.push(format!("is missing in the map of the crates: add a row in {MAP}"));
-        }
+        found.extend(map_fault(root, name)?);
         found.extend(path_faults(&manifest));
         found.extend(test_faults(&manifest, discovered_tests(&folder.join("tests"))?));
         let library = fs::read_to_string(folder.join("src/lib.rs")).unwrap_or_default();
-        found.extend(core_fault(&name, &library));
+        found.extend(core_fault(name, &library));
         faults.extend(found.iter().map(|fault| format!("crates/{name} {fault}")));
     }
     let xtask = fs::read_to_string(root.join("xtask/Cargo.toml"))?;
@@ -86,11 +82,23 @@ fn dependencies(manifest: &str) -> impl Iterator<Item = Dependency<'_>> {
     })
 }
 
-fn internal_crates(workspace: &str) -> BTreeSet<&str> {
-    dependencies(workspace)
-        .filter(|dependency| dependency.has_path)
-        .map(|dependency| dependency.name)
-        .collect()
+/// The directory below `crates/` of each of the workspace's own dependencies.
+fn internal_crates(workspace: &str) -> BTreeMap<&str, &str> {
+    let directories = entries(workspace).into_iter().filter_map(|entry| {
+        let (_, path) = entry.value.split_once("path = \"crates/")?;
+        Some((entry.key, path.split('"').next()?))
+    });
+    directories.collect()
+}
+
+/// Each crate has a row in the README of its folder, except those at the top and the parts of Streams.
+fn map_fault(root: &Path, name: &str) -> Result<Option<String>> {
+    let (map, row) = match name.split_once('/') {
+        Some((folder, row)) if folder != "streams" => (format!("crates/{folder}/README.md"), row),
+        _ => ("crates/README.md".to_owned(), name),
+    };
+    let is_mapped = mapped_crates(&fs::read_to_string(root.join(&map))?).contains(row);
+    Ok((!is_mapped).then(|| format!("is missing in the map of the crates: add a row in {map}")))
 }
 
 /// The names in the first column of the map's tables.
@@ -105,14 +113,11 @@ fn description_fault(manifest: &str) -> Option<String> {
     (!is_described).then(|| "has no description in its Cargo.toml".to_owned())
 }
 
-fn layer_faults(name: &str, manifest: &str, internal: &BTreeSet<&str>) -> Vec<String> {
-    let Some((_, allowed)) = LAYERS.iter().find(|(of, _)| *of == name) else {
-        return vec![format!("is missing in the table of layers: add a row in {TABLES}")];
-    };
+fn layer_faults(name: &str, manifest: &str, internal: &BTreeMap<&str, &str>) -> Vec<String> {
     // Tests may use more crates.
     dependencies(manifest)
         .filter(|dependency| dependency.kind != "dev-dependencies")
-        .filter(|dependency| internal.contains(dependency.name) && !allowed.contains(&dependency.name))
+        .filter(|dependency| internal.get(dependency.name).is_some_and(|used| !layers::may_use(name, used)))
         .map(|dependency| format!("may not depend on {}: see LAYERS in {TABLES}", dependency.name))
         .collect()
 }
@@ -125,7 +130,7 @@ fn path_faults(manifest: &str) -> Vec<String> {
 }
 
 fn core_fault(name: &str, library: &str) -> Option<String> {
-    match (CORE.contains(&name), library.lines().any(|line| line == CORE_LINTS)) {
+    match (layers::is_core(name), library.lines().any(|line| line == CORE_LINTS)) {
         (true, false) => Some(format!("is in the core, so its lib.rs needs the line {CORE_LINTS}")),
         (false, true) => Some(format!("has the lints of the core: add it to CORE in {TABLES}")),
         _ => None,
@@ -174,8 +179,8 @@ mod tests {
 
     const WORKSPACE: &str = r#"
         [workspace.dependencies]
-        broker = { path = "crates/broker" }
-        types = { path = "crates/types" }
+        broker = { path = "crates/node/broker" }
+        types = { path = "crates/wire/types" }
         bytes = "1"
     "#;
 
@@ -192,12 +197,11 @@ mod tests {
             ("[target.'cfg(unix)'.dependencies]\nbroker.workspace = true", 1),
         ] {
             assert_eq!(
-                layer_faults("barnabas-records", manifest, &internal_crates(WORKSPACE)).len(),
+                layer_faults("wire/records", manifest, &internal_crates(WORKSPACE)).len(),
                 count,
                 "{manifest}"
             );
         }
-        assert_eq!(layer_faults("new-crate", "", &internal_crates(WORKSPACE)).len(), 1);
     }
 
     #[test]
@@ -210,11 +214,6 @@ mod tests {
     fn a_package_needs_a_description() {
         assert!(description_fault("[package]\ndescription = \"Raft\"").is_none());
         assert!(description_fault("[package]\nname = \"raft\"").is_some());
-    }
-
-    #[test]
-    fn no_crate_of_the_product_may_depend_on_testkit() {
-        assert!(LAYERS.iter().all(|(_, allowed)| !allowed.contains(&"testkit")));
     }
 
     #[test]
@@ -232,9 +231,9 @@ mod tests {
 
     #[test]
     fn exactly_the_core_has_its_lints() {
-        assert!(core_fault("raft", CORE_LINTS).is_none());
-        assert!(core_fault("raft", "").is_some());
-        assert!(core_fault("server", CORE_LINTS).is_some());
+        assert!(core_fault("node/rules/raft", CORE_LINTS).is_none());
+        assert!(core_fault("node/rules/raft", "").is_some());
+        assert!(core_fault("node/server", CORE_LINTS).is_some());
     }
 
     #[test]

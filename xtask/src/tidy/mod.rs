@@ -22,7 +22,7 @@ const LINES_MAX: usize = 800;
 const MARKS: &[&str] = &["todo!(", "unimplemented!(", "dbg!(", "FIXME", "#[ignore"];
 /// Crates whose `tracing` events must name a target, because log filters know them under another name.
 const LOG_TARGETS: &[(&str, &str)] =
-    &[("crates/barnabas-client/src", "client"), ("crates/barnabas-streams-topology/src", "streams_topology")];
+    &[("crates/barnabas-client/src", "client"), ("crates/streams/topology/src", "streams_topology")];
 const EVENTS: &[&str] = &["trace!(", "debug!(", "info!(", "warn!(", "error!("];
 
 pub fn run() -> Result<()> {

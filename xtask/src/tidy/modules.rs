@@ -20,7 +20,7 @@ struct Layout {
 const LAYOUTS: &[Layout] = &[BROKER, QUORUM, SERVER, STORAGE];
 
 const BROKER: Layout = Layout {
-    sources: "crates/broker/src",
+    sources: "crates/node/broker/src",
     layers: &["cluster", "runtime", "partitions", "subsystems", "handlers", "shard"],
     subsystems: &[
         ("findings", &[]),
@@ -40,7 +40,7 @@ const BROKER: Layout = Layout {
 };
 
 const QUORUM: Layout = Layout {
-    sources: "crates/quorum/src",
+    sources: "crates/node/quorum/src",
     layers: &["clock", "log", "rpc", "subsystems", "node"],
     subsystems: &[
         ("controller_channel", &[]),
@@ -54,13 +54,13 @@ const QUORUM: Layout = Layout {
 };
 
 const SERVER: Layout = Layout {
-    sources: "crates/server/src",
+    sources: "crates/node/server/src",
     layers: &["system", "network", "disks", "observability", "runtime", "startup"],
     subsystems: &[],
 };
 
 const STORAGE: Layout = Layout {
-    sources: "crates/storage/src",
+    sources: "crates/node/storage/src",
     layers: &[
         "names",
         "config",

@@ -181,7 +181,7 @@ mod tests {
 
     #[test]
     fn a_client_certificate_counts_as_authentication() {
-        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../tls/testdata/openssl");
+        let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../base/tls/testdata/openssl");
         for (mode, warnings) in [("requested", 1), ("required", 0)] {
             let text = format!(
                 "clusters=a\na.bootstrap.servers=x:1\nlistener=0.0.0.0:8080\nssl.client.auth={mode}\n\

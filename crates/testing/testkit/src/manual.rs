@@ -86,7 +86,7 @@ fn assert_table_after<const N: usize>(page: &str, mark: &str, columns: [&str; N]
 
 fn assert_part(page: &str, expected: &str, find: impl Fn(&str) -> Range<usize>) {
     let _guard = PAGES.lock().unwrap_or_else(PoisonError::into_inner);
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(page);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../docs").join(page);
     let mut text = fs::read_to_string(&path).expect(page);
     let part = find(&text);
     if std::env::var_os("REWRITE").is_some() {

@@ -4,7 +4,7 @@ use super::http::Http;
 use super::secured::{AS_ADMIN, secured_node, until};
 use super::user::{User, unused_ports, wait_until};
 
-const SAMPLE: &str = include_str!("../../../../tools/testdata/cluster.yaml");
+const SAMPLE: &str = include_str!("../../../../admin/tools/testdata/cluster.yaml");
 
 #[test]
 fn a_node_creates_the_file_and_the_command_changes_it() {

@@ -20,11 +20,11 @@ fn records(table: &'static str) -> Vec<(i64, &'static str, Option<&'static [u8]>
 }
 
 pub fn config_topic() -> Vec<(i64, &'static str, Option<&'static [u8]>)> {
-    records(include_str!("../../../../compat/connect/config-topic.tsv"))
+    records(include_str!("../../../../../compat/connect/config-topic.tsv"))
 }
 
 pub fn status_topic() -> Vec<(i64, &'static str, Option<&'static [u8]>)> {
-    records(include_str!("../../../../compat/connect/status-topic.tsv"))
+    records(include_str!("../../../../../compat/connect/status-topic.tsv"))
 }
 
 /// The claim and the assignment of each generation.
@@ -32,7 +32,7 @@ pub fn generations() -> Vec<(Vec<u8>, Vec<u8>)> {
     let bytes = |hex: &str| {
         (0..hex.len() / 2).map(|at| u8::from_str_radix(&hex[2 * at..][..2], 16).unwrap()).collect()
     };
-    rows(include_str!("../../../../compat/connect/group.tsv"))
+    rows(include_str!("../../../../../compat/connect/group.tsv"))
         .map(|row| (bytes(row[3]), bytes(row[4])))
         .collect()
 }

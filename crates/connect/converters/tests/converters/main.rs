@@ -79,7 +79,7 @@ impl Subject {
 
 #[test]
 fn the_manual_has_every_class() {
-    let page = include_str!("../../../../docs/reference/connectors/converters.md");
+    let page = include_str!("../../../../../docs/reference/connectors/converters.md");
     for plugin in PLUGINS.iter() {
         assert!(page.contains(plugin.simple_name()), "{}", plugin.class);
     }

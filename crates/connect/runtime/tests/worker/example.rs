@@ -17,7 +17,7 @@ use crate::support::{Worker, properties};
 fn the_guide_has_the_example() {
     let example = include_str!("../../examples/counter.rs");
     assert!(example.lines().count() <= 60);
-    assert!(include_str!("../../../../docs/connect/write-a-connector.md").contains(example));
+    assert!(include_str!("../../../../../docs/connect/write-a-connector.md").contains(example));
 }
 
 #[test]

@@ -30,7 +30,7 @@ fn document_lists_all_served_apis() {
         table(broker::served()),
         table(quorum::served())
     );
-    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../docs/reference/protocol-apis.md");
+    let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../docs/reference/protocol-apis.md");
     let files: Arc<dyn FileSystem> = Arc::new(OsFileSystem);
     if std::env::var_os("REWRITE").is_some() {
         files.write_atomically(&path, text.as_bytes()).unwrap();

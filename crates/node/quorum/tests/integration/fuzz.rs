@@ -28,7 +28,7 @@ const DIRECTORY: &str = "/data";
 const LOG_DIRECTORY: &str = "/data/__cluster_metadata-0";
 const FIRST_SEGMENT: &str = "/data/__cluster_metadata-0/00000000000000000000.log";
 const CLUSTER: &str = "AAAAAAAAAAAAAAAAAAAAAw";
-const KAFKAS: &[u8] = include_bytes!("../../../metadata/testdata/kafka-metadata.log");
+const KAFKAS: &[u8] = include_bytes!("../../../rules/metadata/testdata/kafka-metadata.log");
 
 /// The limit on peak memory usage: enough for the log's read buffers (8 MiB) and their decoded content.
 const MEMORY_MAX: usize = 64 << 20;

@@ -90,7 +90,7 @@ mod tests {
 
     #[test]
     fn the_manual_lists_every_kind() {
-        let manual = include_str!("../../../../docs/reference/events.md");
+        let manual = include_str!("../../../../../docs/reference/events.md");
         for kind in EventKind::ALL {
             assert!(manual.contains(&format!("`{}`", kind.name())), "{kind:?}");
         }

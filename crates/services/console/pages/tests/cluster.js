@@ -14,7 +14,7 @@ const BINARY = process.env.BARNABAS_BINARY;
 const KAFKA = process.env.KAFKA_CLASS_PATH;
 const JAVA = [
   ...["java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", KAFKA],
-  `-Dlog4j2.configurationFile=${join(root, "../../../compat/java/log4j2.properties")}`,
+  `-Dlog4j2.configurationFile=${join(root, "../../../../compat/java/log4j2.properties")}`,
 ];
 const SETTINGS = {
   "process.roles": "broker,controller",

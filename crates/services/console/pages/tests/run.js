@@ -26,7 +26,7 @@ const { values: flags, positionals: words } = parseArgs({
   options: { screenshots: { type: "boolean" }, source: { type: "boolean" } },
   allowPositionals: true,
 });
-const folder = join(root, "../../../target/console");
+const folder = join(root, "../../../../target/console");
 const screenshots = flags.screenshots && join(folder, "screenshots");
 const assets = flags.source && (await bundle({ isMinified: false }));
 

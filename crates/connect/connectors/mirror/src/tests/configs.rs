@@ -18,7 +18,8 @@ fn plan(file: &str, targets: &[&str]) -> Result<MirrorPlan, String> {
 
 #[test]
 fn the_example_file_gives_valid_connectors_and_no_warning() {
-    let plan = plan(include_str!("../../../../config/connect-mirror-maker.properties"), &["B"]).unwrap();
+    let plan =
+        plan(include_str!("../../../../../../config/connect-mirror-maker.properties"), &["B"]).unwrap();
     assert_eq!((plan.flows.len(), plan.flows[0].source.as_str(), plan.warnings.len()), (1, "A", 0));
     for (_, config) in &plan.flows[0].connectors {
         let config = keys::of_all().parse(config).unwrap();

@@ -11,22 +11,22 @@ use metadata::configs::{UpdateMode, group};
 
 /// The crates whose code runs in a node.
 const CRATES: &[&str] = &[
-    "metadata",
-    "actor",
-    "quorum",
-    "broker",
-    "configuration",
-    "server",
-    "storage",
-    "replication",
-    "coordinator",
-    "raft",
-    "quota",
-    "telemetry",
-    "text",
-    "sasl",
-    "tls",
-    "object-stores",
+    "node/rules/metadata",
+    "node/actor",
+    "node/quorum",
+    "node/broker",
+    "node/configuration",
+    "node/server",
+    "node/storage",
+    "node/rules/replication",
+    "node/rules/coordinator",
+    "node/rules/raft",
+    "node/rules/quota",
+    "node/telemetry",
+    "base/text",
+    "base/sasl",
+    "base/tls",
+    "base/object-stores",
     "barnabas",
 ];
 /// Source paths that only validate config values. A config that appears only there does not count as being read.
@@ -76,7 +76,7 @@ const CONSTANTS: [(&str, &str); 4] = [
 
 /// The source code of a node, without its tests.
 fn sources() -> Vec<Source> {
-    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let crates = Path::new(env!("CARGO_MANIFEST_DIR")).ancestors().nth(3).unwrap();
     let mut files = Vec::new();
     CRATES.iter().for_each(|name| find_sources(&crates.join(name).join("src"), &mut files));
     let is_among =

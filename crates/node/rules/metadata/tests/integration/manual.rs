@@ -158,7 +158,7 @@ fn the_keys_without_effect_are_listed() {
 /// This table is written by hand, because it also has the keys that `tls` and `sasl` refuse.
 #[test]
 fn each_refused_key_is_listed() {
-    let page = include_str!("../../../../docs/reference/configuration.md");
+    let page = include_str!("../../../../../../docs/reference/configuration.md");
     let section = page.split("\n## ").find(|section| section.starts_with("Keys that are refused")).unwrap();
     for key in registry::all(Scope::Broker).filter(|key| is_refused(key.name)) {
         assert!(section.contains(&format!("`{}`", key.name)), "docs/{PAGE} does not list {}", key.name);

@@ -300,7 +300,7 @@ fn the_setting_turns_off_the_names_of_the_exporter_and_no_others() {
         Vec::from_iter(with.lines().filter(|line| !is_of_exporter(line)))
     );
     for shipped in ["alerts.yml", "dashboard.json"] {
-        let path = format!("{}/../../monitoring/{shipped}", env!("CARGO_MANIFEST_DIR"));
+        let path = format!("{}/../../../monitoring/{shipped}", env!("CARGO_MANIFEST_DIR"));
         assert_eq!(std::fs::read_to_string(path).unwrap().lines().find(is_of_exporter), None);
     }
 }

@@ -10,7 +10,7 @@ import { run, TIMEOUT_MS, until } from "../processes.js";
 import { CLIENTS, TOKEN_SECONDS } from "./keycloak.js";
 import { BINARY, KEY_REFRESH_MS } from "./node.js";
 
-const COMPAT = join(root, "../../../compat");
+const COMPAT = join(root, "../../../../compat");
 
 function settings(node, client, more) {
   return node.file(`${client}.properties`, {

@@ -23,7 +23,7 @@ const CHECKS = [
 ];
 
 const words = process.argv.slice(2);
-const directory = join(root, "../../../target/oidc");
+const directory = join(root, "../../../../target/oidc");
 rmSync(directory, { recursive: true, force: true });
 mkdirSync(directory, { recursive: true });
 const addresses = {};
