@@ -210,7 +210,7 @@ def test_rows_without_a_time_stop_the_task_and_those_east_of_utc_warn(source):
     source.sql(f"insert into t (changed) values ('{invalid}'), ({source.now(8)})")
     config = BOTH | {"timestamp.column.name": "changed", "validate.non.null": False}
     source.put(config)
-    source.fails("in changed, id: 2.")
+    source.fails("in changed, id: 1.")
     source.put(config | {"barnabas.accept.losses": "missing-rows"})
     source.warns("Set db.timezone")
     source.sql("update t set changed = at")
@@ -343,10 +343,20 @@ def test_the_checks_do_not_scan_a_table_with_an_index(source):
 
 
 @on("postgres")
+def test_a_granularity_keeps_connects_time_until_a_value_is_finer(source):
+    source.sql("alter table t add clock time default '10:00:00.5'")
+    config = {"timestamp.granularity": "micros_long"}
+    source.start(config)
+    assert source.rows(1)[0]["clock"] == 36_000_500
+    source.sql("insert into t (clock) values ('10:00:00.000001')")
+    source.fails("barnabas.accept.losses=rounding")
+
+
+@on("postgres")
 @pytest.mark.parametrize("mode", ["bulk", "incrementing"])
 def test_a_transform_gets_all_digits_of_a_time(source, mode):
     source.sql("alter table t add a timestamp, add b timestamp, add c timestamp")
-    source.sql("update t set (a, b, c) = (select at, at, at from (select '2026-01-31 09:30:00.123456'::timestamp at) v)")
+    source.sql("update t set a = '2026-01-31 09:30:00.123456'; update t set b = a, c = a")
     package = "org.apache.kafka.connect.transforms"
     config = {"transforms": "b,c", "transforms.b.type": f"{package}.Cast$Value", "transforms.b.spec": "b:string"}
     config |= {"transforms.c.type": f"{package}.TimestampConverter$Value", "transforms.c.field": "c"}
