@@ -53,3 +53,9 @@ def test_the_sink_goes_on_from_another_tombstone_as_its_error_says(kafka, worker
     worker.put(name, sink(name, folder) | {"behavior.on.null.values": "write", "store.kafka.keys": True})
     until("the last record", lambda: lines(folder) == ['"row"', '"keyless"'])
     assert len(list(folder.rglob("tombstone/*.keys.avro"))) == 1
+
+
+def test_a_tombstone_whose_delete_event_is_compacted_away_stops_the_sink(kafka, worker, name, folder):
+    kafka.produce(name, [('{"id":2}', DELETE), ('{"id":1}', None), ('{"id":2}', None)])
+    worker.put(name, sink(name, folder))
+    assert f"offset 1 of {name}-0" in worker.failure(name)

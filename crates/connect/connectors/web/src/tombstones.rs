@@ -1,4 +1,4 @@
-//! A tombstone needs a choice, because skipping it loses a delete. The worker drops those among change events.
+//! A tombstone needs a choice, because skipping it loses a delete. The worker drops one that follows its delete event.
 
 use connect_api::{Error, Record, refusal};
 

@@ -112,7 +112,7 @@ fn records() -> Vec<Key> {
         choice(
             "behavior.on.null.values",
             &["fail", "ignore", "write"],
-            "For a record without a value. Unset, one among change events is skipped. `write` needs `store.kafka.keys`.",
+            "For a record without a value. Unset, one after its delete event is skipped. `write` needs `store.kafka.keys`.",
         ),
         switch(
             "report.null.values.to.dlq",

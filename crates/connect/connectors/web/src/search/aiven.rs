@@ -50,7 +50,7 @@ fn writing_keys() -> Vec<Key> {
         choice(
             "behavior.on.null.values",
             &["ignore", "fail", "delete"],
-            "For a tombstone: `ignore`, `fail` or `delete`. Unset, one that would delete a document is a bad record, except among change events.",
+            "For a tombstone: `ignore`, `fail` or `delete`. Unset, one that would delete a document is a bad record, except after its delete event.",
         ),
         choice(
             "behavior.on.version.conflict",

@@ -47,7 +47,7 @@ fn writing_keys() -> Vec<Key> {
         choice(
             "behavior.on.null.values",
             &["fail", "ignore", "delete"],
-            "For a tombstone: `fail`, `ignore` or `delete`. Unset, one among change events is skipped.",
+            "For a tombstone: `fail`, `ignore` or `delete`. Unset, one after its delete event is skipped.",
         ),
         choice(
             "behavior.on.version.conflict",

@@ -33,7 +33,7 @@ pub fn own_keys() -> ConfigDef {
         choice(
             tombstones::KEY,
             &["ignore", "delete", "log", "fail"],
-            "For a tombstone: `ignore`, `delete` (sends DELETE), `log` or `fail`. Unset, it is a bad record, except among change events.",
+            "For a tombstone: `ignore`, `delete` (sends DELETE), `log` or `fail`. Unset, it is a bad record, except after its delete event.",
         ),
         choice(
             "behavior.on.error",
