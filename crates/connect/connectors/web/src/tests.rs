@@ -233,6 +233,28 @@ fn a_document_suits_its_mapping() {
     assert_eq!(mapping(&schema, Style::CompactMaps), expected);
 }
 
+#[test]
+fn a_timestamp_as_text_is_mapped_as_a_date() {
+    let time = SchemaBuilder::new(Type::String).name("io.debezium.time.ZonedTimestamp");
+    let schema = SchemaBuilder::structure().field("at", time).build();
+    let own = mapping(&schema, Style::CompactMaps);
+    assert_eq!(own, json!({"properties": {"at": {"type": "date"}}}));
+    let older = json!({"properties": {"at": {"type": "text"}}});
+    for (text, mapping, expected) in [
+        ("2026-01-31T09:30:00.123456Z", &own, r#""2026-01-31T09:30:00.123456Z""#),
+        ("infinity", &own, "9223372036825200000"),
+        ("-infinity", &own, "-9223372036832400000"),
+        ("infinity", &older, r#""infinity""#),
+    ] {
+        let data = Data::from(Struct::from_values(schema.clone(), vec![text.into()]));
+        let mut out = Vec::new();
+        Document { out: &mut out, style: Style::CompactMaps, maps_new_dates: false }
+            .object(members(&data).unwrap(), mapping)
+            .unwrap();
+        assert_eq!(String::from_utf8(out).unwrap(), format!(r#"{{"at":{expected}}}"#));
+    }
+}
+
 /// The listener is the proxy, and the server behind it too.
 #[test]
 fn a_request_goes_through_the_proxy() {

@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 
 use connect_api::java::{Civil, DAY_MS};
 use connect_api::{Data, Error, Map, Result, Schema, Type, Value};
+use connect_converters::times;
 use serde_json::Value as Json;
 
 /// From 1582-10-15 to 9999-12-31, the server's calendar is Java's, and its default format has the year.
@@ -82,6 +83,13 @@ impl Document<'_> {
     fn value(&mut self, schema: Option<&Schema>, value: &Value, mapping: &Json) -> Result<()> {
         let value = schema.map_or(value, |schema| schema.or_default_if_required(value));
         match value {
+            // The server has no infinite dates, so they get the numbers that Connect's Timestamp has for them.
+            Value::String(text) if text.ends_with("infinity") && is_date(mapping) => {
+                match schema.and_then(|schema| times::coarse_value(schema, value)) {
+                    Some((number, _)) => self.value(None, &number, mapping)?,
+                    None => self.string(text)?,
+                }
+            }
             Value::String(text) => self.string(text)?,
             Value::Bytes(_) => self.string(&value.to_string())?,
             Value::Float32(number) if !number.is_finite() => self.string(&value.to_string())?,

@@ -1,6 +1,7 @@
 //! The mapping of an index, from the schema of its first record.
 
 use connect_api::{Logical, Schema, Type};
+use connect_converters::times;
 use serde_json::{Map, Value as Json, json};
 
 use super::document::Style;
@@ -11,6 +12,7 @@ pub fn mapping(schema: &Schema, style: Style) -> Json {
     let kind = match (schema.logical(), schema.kind()) {
         (Some(Logical::Decimal), _) | (None, Type::Float64) => "double",
         (Some(_), _) => "date",
+        (_, Type::String) if times::coarse_type(schema) == Some(Logical::Timestamp) => "date",
         (_, Type::Boolean) => "boolean",
         (_, Type::Int8) => "byte",
         (_, Type::Int16) => "short",
