@@ -2,10 +2,12 @@
 
 import contextlib
 import json
+import subprocess
 import time
 
 import pytest
 
+from harness.kafka import BINARY
 from harness.process import until
 from systems.sql import SOURCE, Database
 
@@ -343,10 +345,19 @@ def test_the_checks_do_not_scan_a_table_with_an_index(source):
 
 
 @on("postgres")
+def test_the_check_before_an_upgrade_lists_a_bulk_source_until_it_has_chosen_its_times(source):
+    command = [BINARY, "connectors", "check", "--connect-url", source.worker.url]
+    bulk = {"mode": "bulk", "poll.interval.ms": 60_000}
+    for config, is_listed in [({}, False), (bulk, True), (bulk | {"timestamp.granularity": "connect_logical"}, False)]:
+        source.put(config)
+        output = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+        assert "upgrade steps" in output and (source.name in output) == is_listed
+
+
+@on("postgres")
 def test_a_granularity_keeps_connects_time_until_a_value_is_finer(source):
     source.sql("alter table t add clock time default '10:00:00.5'")
-    config = {"timestamp.granularity": "micros_long"}
-    source.start(config)
+    source.start({"timestamp.granularity": "micros_long"})
     assert source.rows(1)[0]["clock"] == 36_000_500
     source.sql("insert into t (clock) values ('10:00:00.000001')")
     source.fails("barnabas.accept.losses=rounding")

@@ -55,7 +55,16 @@ fn stops(name: &str, connector: &Value) -> Vec<Value> {
             rows.entry(setting).or_insert(row);
         }
     }
-    rows.into_values().collect()
+    rows.into_values().chain(changed_times(name, &connector["info"]["config"])).collect()
+}
+
+/// A bulk source has no offset, so it looks new after the upgrade. Its times may be whole seconds, and then it has no warning.
+fn changed_times(name: &str, config: &Value) -> Option<Value> {
+    let setting = "timestamp.granularity=connect_logical";
+    let is_bulk = config["connector.class"].as_str()?.contains("JdbcSource") && config["mode"] == "bulk";
+    let warning = "Columns of times with more than three fractional digits become ISO text in the topic.";
+    (is_bulk && !has_chosen(config, setting))
+        .then(|| json!({"connector": name, "outcome": "may change", "setting": setting, "warning": warning}))
 }
 
 fn cases() -> impl Iterator<Item = [&'static str; 3]> {

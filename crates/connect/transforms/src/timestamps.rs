@@ -258,7 +258,7 @@ impl Conversion {
         let what = || self.would("cut", "to milliseconds");
         match target.logical() {
             _ if health.accepted_losses().contains(Loss::Rounding) => Ok(()),
-            Some(Logical::Time | Logical::Timestamp) => Err(Loss::Rounding.refusal(
+            Some(Logical::Time | Logical::Timestamp) if !self.has_precision => Err(Loss::Rounding.refusal(
                 what(),
                 "remove the transform, since Barnabas's sinks read finer times, or convert to a string with ss.SSSSSS",
             )),

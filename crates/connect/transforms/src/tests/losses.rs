@@ -246,6 +246,8 @@ fn a_fine_time_keeps_its_digits_or_is_refused() {
         for (keys, expected, refusal) in [
             ("Timestamp format=yyyy", "1123", "to milliseconds"),
             ("Time", "1123", "to milliseconds"),
+            ("Timestamp unix.precision=microseconds", "1123", ""),
+            ("Time unix.precision=microseconds", "1123", ""),
             ("Date", "0", ""),
             ("unix unix.precision=microseconds", "1123456", ""),
             ("string format=ss.SSSSSS", "01.123456", ""),

@@ -67,6 +67,11 @@ impl Ledger {
             return Ledger::create(settings, connection, name).await.map(Some);
         }
         let opening = async {
+            if let Some(ban) = settings.ban_on_tables()
+                && connection.table(&settings.table_name(name)).await?.is_none()
+            {
+                return Err(Error::config(format_args!("it is missing, and the sink has {ban}")));
+            }
             let ledger = Ledger::create(settings, connection, name).await?;
             ledger.check_rights(connection).await.map(|()| ledger)
         };

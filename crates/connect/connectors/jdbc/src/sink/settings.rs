@@ -146,6 +146,13 @@ impl Settings {
         self.offsets_table.is_some() && !self.config.is_set("offsets.table.name")
     }
 
+    /// The setting with which the user has forbidden new tables.
+    pub fn ban_on_tables(&self) -> Option<String> {
+        let key = if self.is_debezium { "schema.evolution" } else { "auto.create" };
+        let value = self.config.originals().get(key)?;
+        (!self.creates).then(|| format!("{key}={value}"))
+    }
+
     /// For a refusal that a restarted task might not repeat, because it has not seen the table's other topics.
     pub fn without_restart(&self, error: Error) -> Error {
         if self.tolerates { error } else { error.permanent() }

@@ -81,6 +81,9 @@ pub struct Cursor {
     incrementing_sql: String,
     /// The incrementing column may be null.
     has_null_numbers: bool,
+    /// With `validate.non.null=false`, the user accepts that rows with nulls are not read. This is then the SQL for a
+    /// row that has a time, valid or not.
+    has_time_sql: Option<String>,
     /// The timestamps are in UTC, and not wall times.
     pub is_instant: bool,
     /// The timestamps are wall times, and the user has not named their zone.
@@ -105,7 +108,8 @@ impl Cursor {
         let incrementing =
             settings.uses_incrementing.then(|| incrementing_place(settings, table, columns)).transpose()?;
         let of_time: Vec<&Column> = timestamps.iter().map(|place| &columns[*place]).collect();
-        if table.is_some() && settings.config.boolean("validate.non.null") {
+        let accepts_nulls = !settings.config.boolean("validate.non.null");
+        if table.is_some() && !accepts_nulls {
             check_not_null(&of_time)?;
             check_not_null(&Vec::from_iter(incrementing.map(|place| &columns[place])))?;
         }
@@ -127,6 +131,10 @@ impl Cursor {
                 .map(|place| dialect.name(&columns[place].name))
                 .unwrap_or_default(),
             has_null_numbers: incrementing.is_some_and(|place| table.is_none() || columns[place].is_nullable),
+            has_time_sql: accepts_nulls.then(|| {
+                let names = Vec::from_iter(of_time.iter().map(|column| dialect.name(&column.name)));
+                format!("COALESCE({}, NULL) IS NOT NULL", names.join(", "))
+            }),
             timestamps,
             incrementing,
             is_instant,
@@ -209,8 +217,12 @@ impl Cursor {
         Ok(!connection.texts(&query).await?.is_empty())
     }
 
-    /// The query for the rows that have no place, if there can be any.
+    /// The query for the rows that have no place, if there can be any that the user has not accepted.
     pub fn unordered_rows(&self) -> Option<String> {
+        if let Some(has_time) = &self.has_time_sql {
+            let is_invalid = format!("{has_time} AND NOT ({})", self.has_valid_time());
+            return (!self.timestamps.is_empty()).then(|| self.filtered(&is_invalid));
+        }
         let mut conditions = Vec::new();
         // Before version 17, PostgreSQL scans a table even for the nulls of a required column.
         if self.has_null_numbers {

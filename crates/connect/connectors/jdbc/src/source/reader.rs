@@ -258,7 +258,8 @@ impl Reader {
         }
         adjust_nulls(settings, &mut columns, &known);
         let name = self.table.as_ref().map(TableName::table);
-        let schema = settings.rules.schema(name, &columns, self.keeps_micros)?;
+        let schema =
+            settings.rules.schema(name, &columns, self.keeps_micros && !settings.has_granularity())?;
         Ok(Some(Round { cursor, columns, schema, held: None }))
     }
 
@@ -358,6 +359,10 @@ impl Reader {
             Change::SkippedDate if settings.config.is_set("date.calendar.system") => Ok(()),
             Change::ZeroDate if settings.accepts_zero_dates() => Ok(()),
             Change::CutTimestamp | Change::CutTime if settings.accepts_cut_times() => Ok(()),
+            // The granularity is that of timestamps, so it does not accept this loss.
+            Change::CutTime if self.keeps_micros && settings.has_granularity() => {
+                check_loss(&self.health, loss, place, keep)
+            }
             // SQLite does not tell a column's digits.
             Change::CutTimestamp | Change::CutTime if self.keeps_micros => {
                 Err(refusal(place, keep, "timestamp.granularity=connect_logical").permanent())

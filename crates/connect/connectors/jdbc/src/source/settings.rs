@@ -81,9 +81,14 @@ impl Settings {
         self.config.is_set(key) && self.config.integer(key) == 0
     }
 
+    /// Whether the user has chosen the types of times. A time of day then has Connect's type, as in Java.
+    pub fn has_granularity(&self) -> bool {
+        self.config.is_set("timestamp.granularity")
+    }
+
     /// Whether the user has asked for Connect's types of milliseconds.
     pub fn accepts_cut_times(&self) -> bool {
-        self.config.is_set("timestamp.granularity") && matches!(self.rules.granularity, Granularity::Logical)
+        self.has_granularity() && matches!(self.rules.granularity, Granularity::Logical)
     }
 
     /// Whether the driver's parameter asks for null in place of MySQL's zero dates.

@@ -156,6 +156,23 @@ fn a_crash_repeats_plain_inserts_only_if_the_user_wants_no_table_of_offsets() ->
 }
 
 #[test]
+fn a_sink_that_must_create_no_tables_uses_only_an_existing_or_named_table_of_offsets() -> Result<()> {
+    let file = File::new("CREATE TABLE \"a.b\" (id, word)");
+    let ban = ("auto.create", "false");
+    let named = [ban, ("offsets.table.name", "barnabas_offsets")];
+    run(async {
+        for (config, has_table) in [(&named[..1], false), (&named[..], true), (&named[..1], true)] {
+            let mut sink = SinkTest::start::<ConfluentSink>(&file.config(config)).await?;
+            sink.put([record(1, None)]).await?;
+            let tables = file.rows("SELECT name FROM sqlite_master WHERE name = 'barnabas_offsets'");
+            assert_eq!(tables.len(), usize::from(has_table));
+            assert_eq!(sink.warnings().concat().contains("auto.create=false"), !has_table);
+        }
+        Ok(())
+    })
+}
+
+#[test]
 fn the_dates_of_debezium_are_gregorian_or_stay_numbers() -> Result<()> {
     let file = File::new("CREATE TABLE t (connect DATE, day DATE, stamp TIMESTAMP, number INTEGER)");
     let named = |kind, name: &str| SchemaBuilder::new(kind).name(format!("io.debezium.time.{name}"));

@@ -270,9 +270,26 @@ fn only_a_source_that_has_begun_with_an_offset_goes_on_cutting_times() -> Result
 }
 
 #[test]
-fn a_row_without_a_time_and_a_new_column_with_values_stop_the_task() -> Result<()> {
+fn rows_with_nulls_are_skipped_only_if_the_user_accepts_that() -> Result<()> {
+    let file =
+        File::new("CREATE TABLE t (id INTEGER, at TIMESTAMP); INSERT INTO t VALUES (NULL, NULL), (1, 1000)");
+    run(async {
+        for mode in ["timestamp", "incrementing"] {
+            let column = ("incrementing.column.name", "id");
+            let mut source = start(&file, mode, &[column, ("validate.non.null", "false")]).await?;
+            assert_eq!(ids(source.take(1).await?), [1]);
+            assert_eq!(source.warnings(), [""; 0]);
+            let query = [column, ("query", "SELECT * FROM t"), ("topic.prefix", "q")];
+            assert!(refusal(&mut start(&file, mode, &query).await?).await.contains("missing-rows"));
+        }
+        Ok(())
+    })
+}
+
+#[test]
+fn a_row_with_an_invalid_time_and_a_new_column_with_values_stop_the_task() -> Result<()> {
     let cases = [
-        ("INSERT INTO t VALUES (2, NULL)", "missing-rows"),
+        ("INSERT INTO t VALUES (2, 'soon')", "missing-rows"),
         ("ALTER TABLE t ADD empty INTEGER; ALTER TABLE t ADD n INTEGER DEFAULT 7", "the new column n."),
     ];
     run(async {
