@@ -46,7 +46,8 @@ impl Config {
         if self.compatibility_policy.as_deref() == Some("LENIENT") { Policy::Lenient } else { Policy::Strict }
     }
 
-    /// Takes what a config inherits from the one above it. As in Confluent's registry, the level is not among that.
+    /// Takes what a config inherits from the one above it. The level and the aliases are not among that. Rules and
+    /// metadata are, as in Confluent's registry: otherwise setting a subject's level would turn off a global rule.
     pub fn inheriting(self, above: &Config) -> Config {
         Config {
             normalize: self.normalize.or(above.normalize),
@@ -55,6 +56,10 @@ impl Config {
             validate_rules: self.validate_rules.or(above.validate_rules),
             compatibility_policy: self.compatibility_policy.or_else(|| above.compatibility_policy.clone()),
             compatibility_group: self.compatibility_group.or_else(|| above.compatibility_group.clone()),
+            default_metadata: self.default_metadata.or_else(|| above.default_metadata.clone()),
+            override_metadata: self.override_metadata.or_else(|| above.override_metadata.clone()),
+            default_rule_set: self.default_rule_set.or_else(|| above.default_rule_set.clone()),
+            override_rule_set: self.override_rule_set.or_else(|| above.override_rule_set.clone()),
             ..self
         }
     }
