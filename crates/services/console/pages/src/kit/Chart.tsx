@@ -26,6 +26,8 @@ interface ChartProps {
   fromMs?: number;
   toMs?: number;
   height?: number;
+  /** Leaves the last values out of the legend, where they could be taken for totals. */
+  hidesLastValues?: boolean;
 }
 
 const MARGIN = { left: 68, right: 8, top: 8, bottom: 22 };
@@ -102,6 +104,7 @@ export function Chart({ title, series, format = formatCompact, height = 170, ...
     const left = event.clientX - (element.current?.getBoundingClientRect().left ?? 0) - MARGIN.left;
     setPointed(nearest(known, from + (left / (right - MARGIN.left)) * (to - from))?.[0]);
   };
+  const hasValues = pointed !== undefined || !props.hidesLastValues;
   return (
     <figure class="chart" ref={element}>
       <figcaption>
@@ -149,7 +152,7 @@ export function Chart({ title, series, format = formatCompact, height = 170, ...
           return (
             <li key={name}>
               <span class={`dot series-${index % COLOURS}`} />
-              <Visible text={name} /> <strong>{value == null ? "–" : format(value)}</strong>
+              <Visible text={name} /> {hasValues && <strong>{value == null ? "–" : format(value)}</strong>}
             </li>
           );
         })}

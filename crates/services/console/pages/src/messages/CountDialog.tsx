@@ -87,14 +87,15 @@ function Counting({ topic, query, fields }: { topic: string; query: ReadQuery; f
   const [shown, setShown] = useState(ROWS);
   const groups = count?.groups ?? [];
   const bucketMs = Number(query.bucket_ms ?? 0);
-  const series = useMemo(() => (bucketMs > 0 ? seriesOf(groups, fields.length, bucketMs) : []), [count]);
+  const textOf = useMemo(() => textsAmong(groups.flatMap((group) => valuesOf(group, fields.length))), [count]);
+  const series = useMemo(() => (bucketMs > 0 ? seriesOf(groups, fields.length, bucketMs, textOf) : []), [count]);
   if (error !== undefined) return <ErrorNotice error={error} />;
   const time: Column<Group> = { title: t.time, cell: (group) => <time>{formatTime(group.timestamp)}</time> };
   const columns: Column<Group>[] = [
     ...(bucketMs > 0 ? [time] : []),
     ...fields.map((name, index) => ({
       title: titleOf(name),
-      cell: (group: Group) => <GroupValue json={valuesOf(group, fields.length)[index]} />,
+      cell: (group: Group) => <GroupValue json={valuesOf(group, fields.length)[index]} textOf={textOf} />,
     })),
     { title: t.messages, cell: (group) => formatNumber(group.count), isNumber: true },
   ];
@@ -103,7 +104,7 @@ function Counting({ topic, query, fields }: { topic: string; query: ReadQuery; f
       {count && <p>{isComplete ? t.counted(count.count) : t.countedSoFar(count.count)}</p>}
       {!isComplete && <Progress fraction={fraction} label={t.progress} />}
       <DoubtNotices {...start} {...count} />
-      {series.length > 0 && <Chart title={t.messages} series={series} />}
+      {series.length > 0 && <Chart title={t.messages} series={series} hidesLastValues />}
       {groups.length > 0 && (
         <Table
           rows={groups.slice(0, shown)}
@@ -125,17 +126,24 @@ function isNull(json: Json): boolean {
   return json.kind === "word" && json.text === "null";
 }
 
-function shortText(json: Json): string {
-  const text = isNull(json) ? t.noValue : cellText(json);
-  return text.length > VALUE_LENGTH ? `${text.slice(0, VALUE_LENGTH)}…` : text;
+type TextOf = (json: Json) => string;
+
+/** A text gets quotes if it would look like another of the values, as "1" and 1 do. */
+function textsAmong(values: Json[]): TextOf {
+  const others = new Set(values.filter((json) => json.kind !== "string").map(cellText));
+  return (json) => {
+    const plain = isNull(json) ? t.noValue : cellText(json);
+    const text = json.kind === "string" && others.has(plain) ? JSON.stringify(plain) : plain;
+    return text.length > VALUE_LENGTH ? `${text.slice(0, VALUE_LENGTH)}…` : text;
+  };
 }
 
-function GroupValue({ json }: { json?: Json }) {
-  return !json || isNull(json) ? <span class="muted">{t.noValue}</span> : <Visible text={shortText(json)} />;
+function GroupValue({ json, textOf }: { json?: Json; textOf: TextOf }) {
+  return !json || isNull(json) ? <span class="muted">{t.noValue}</span> : <Visible text={textOf(json)} />;
 }
 
 /** A line for each of the most frequent values, and one for the rest. A bucket without messages counts as 0. */
-function seriesOf(groups: Group[], fieldCount: number, bucketMs: number): Series[] {
+function seriesOf(groups: Group[], fieldCount: number, bucketMs: number, textOf: TextOf): Series[] {
   const timed = groups.filter(({ timestamp = -1 }) => timestamp >= 0 && localTimeInput(timestamp) !== "");
   const times: number[] = [];
   for (const { timestamp = 0 } of timed) {
@@ -151,7 +159,7 @@ function seriesOf(groups: Group[], fieldCount: number, bucketMs: number): Series
     return { name, points: times.map((time) => [time, total(byTime.get(time))]) };
   };
   const nameOf = (group?: Group) =>
-    group && fieldCount > 0 ? valuesOf(group, fieldCount).map(shortText).join(", ") : t.messages;
+    group && fieldCount > 0 ? valuesOf(group, fieldCount).map(textOf).join(", ") : t.messages;
   const byValue = [...Map.groupBy(timed, (group) => group.value).values()].sort((a, b) => total(b) - total(a));
   const rest = byValue.length > SERIES_MAX + 1 ? byValue.splice(SERIES_MAX) : [];
   const lines = byValue.map((members) => line(nameOf(members[0]), members));

@@ -35,6 +35,7 @@ async function countByTime(cluster, user) {
     .getByText(/UTC-3$/)
     .scrollIntoViewIfNeeded();
   assert.ok((await user.row("north").getByTitle("Open the message").boundingBox()).width > 300);
+  assert.ok(await user.row("north").locator("td").nth(1).isVisible());
   await user.page.setViewportSize({ width: 1280, height: 800 });
   await user.fill(SEARCH, "where:id >= 10");
   await user.press("Count");
@@ -43,9 +44,20 @@ async function countByTime(cluster, user) {
   await user.choose("Group by", "region");
   await user.dialog.getByRole("img", { name: "Messages" }).waitFor();
   await user.row("south", "7").waitFor();
+  assert.equal(await user.dialog.locator(".legend strong").count(), 0);
   await user.look("count-by-time");
   await user.choose("Then by", "Partition");
   await user.row("south", "0", "7").waitFor();
+  await user.press("Close");
+}
+
+async function countMixedTypes(cluster, user) {
+  await cluster.createTopic("mixed", "--partitions 1");
+  await cluster.tool("produce mixed", { input: '{"n":1}\n{"n":"1"}\n' });
+  await user.go("/topics/mixed/messages");
+  await user.press("Count");
+  await user.choose("Group by", "n");
+  await user.dialog.getByText('"1"', { exact: true }).waitFor();
   await user.press("Close");
 }
 
@@ -65,6 +77,7 @@ async function meetUndecoded(cluster, user) {
 export default async function ({ cluster, visit }) {
   const user = await visit({ timezoneId: "America/Argentina/Buenos_Aires" });
   await countByTime(cluster, user);
+  await countMixedTypes(cluster, user);
   await meetUndecoded(cluster, user);
 
   const registry = ["--schema-registry-url", `http://127.0.0.1:${await freePort()}`];
