@@ -36,7 +36,7 @@ pub fn check_user(name: &str) -> Result<(), Error> {
     user_flaw(name).map_or(Ok(()), |flaw| Err(refusal(flaw)))
 }
 
-/// The operations that have an effect on a type of resource, in the order of Kafka's tool.
+/// The operations that Kafka's tool accepts for a type of resource, in its order.
 pub fn operations_on(resource_type: ResourceType) -> &'static [AclOperation] {
     use AclOperation::*;
     match resource_type {
@@ -74,7 +74,11 @@ fn acl_flaw(acl: &Acl) -> Option<String> {
              address, a network such as 10.0.0.0/8, or *."
         ));
     }
-    let operations = operations_on(resource.resource_type);
+    let mut operations = operations_on(resource.resource_type).to_vec();
+    // Kafka's tool does not offer this, but it allows deleting every topic.
+    if resource.resource_type == ResourceType::Cluster {
+        operations.push(AclOperation::Delete);
+    }
     if !operations.contains(operation) {
         let names = Vec::from_iter(operations.iter().map(|operation| operation.name())).join(", ");
         return Some(format!(
@@ -183,6 +187,7 @@ mod tests {
         ] {
             check(acl_flaw(&Acl::allow("User:ann", AclOperation::Read, resource)), expected);
         }
+        check(acl_flaw(&Acl::allow("User:ann", AclOperation::Delete, ResourcePattern::cluster())), "");
     }
 
     #[test]

@@ -78,7 +78,11 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     let deletes_configs = deleted.remove(CONFIGS);
     let deletes = kinds(&deleted)?;
     let variables = sources::variables(&parsed.values("var-file"), &parsed.values("var"))?;
-    let file::Files { lists, prefixes, .. } = sources::load(&paths, variables, parsed.has("delete"))?;
+    let file::Files { lists, prefixes, variables, .. } =
+        sources::load(&paths, variables, parsed.has("delete"))?;
+    for name in &variables.unused {
+        eprintln!("WARN No file uses the variable {name} of --var. Check its spelling.");
+    }
     for &kind in &deletes {
         let place = match prefixes.is_empty() {
             true if !lists.contains_key(&kind) => "the file",

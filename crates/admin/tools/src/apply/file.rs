@@ -24,7 +24,7 @@ pub type ReadSource<'a> = &'a dyn Fn(Source<'_>) -> Result<String, String>;
 pub struct Files {
     pub lists: Lists,
     pub prefixes: Prefixes,
-    variables: Variables,
+    pub variables: Variables,
     /// The path and the line of each resource.
     places: BTreeMap<Id, (String, usize)>,
     /// The topics that groups name for their dead letters.

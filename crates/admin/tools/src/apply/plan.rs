@@ -7,13 +7,14 @@ use serde::Serialize;
 use settings::secrets::HIDDEN;
 
 use super::prefixes::Prefixes;
-use super::protection::Protection;
+use super::protection::{Protection, limits};
 use super::resource::{Id, Kind, Resource, Resources};
 use super::{schemas, topics};
 use crate::ToolExit;
 use crate::batches::Outcome;
 
 const INSIDE_WORD: &str = "the prefix ends inside a word of its name, so it may be another team's";
+const LIMITS_GRANT: &str = "it limits an Allow outside the prefix, so removing it would grant access";
 
 /// What a run may do besides creating.
 #[derive(Default)]
@@ -130,10 +131,18 @@ pub fn changes(
     for (id, resource) in schemas::imports_first(wanted) {
         changes.extend(compare(id, resource, existing.get(id), scope, protection));
     }
+    let is_foreign = |id: &&Id| !scope.prefixes.owns(id);
+    let foreign = Vec::from_iter(existing.keys().chain(wanted.keys()).filter(is_foreign).filter_map(Id::acl));
     for (id, resource) in schemas::imports_first(existing).into_iter().rev() {
         if scope.may_delete(id) && !wanted.contains_key(id) && !protection.is_internal(id) {
-            let by_accident = scope.prefixes.ends_inside_word(id).then_some(INSIDE_WORD);
-            changes.push(match by_accident.or_else(|| protection.reason_to_keep(id, resource)) {
+            let reason = if scope.prefixes.ends_inside_word(id) {
+                Some(INSIDE_WORD)
+            } else if id.acl().is_some_and(|acl| limits(acl, &foreign)) {
+                Some(LIMITS_GRANT)
+            } else {
+                protection.reason_to_keep(id, resource)
+            };
+            changes.push(match reason {
                 Some(reason) => Change::keep(id, format!("kept, because {reason}")),
                 None if id.kind() == Kind::Groups => Change {
                     note: Some("only its configs are removed, and its offsets stay".to_owned()),

@@ -221,6 +221,25 @@ impl Protection {
     }
 }
 
+/// Whether an ACL is a Deny that takes something from an Allow among `others`, for all names or for a shorter prefix.
+pub fn limits(deny: &Acl, others: &[&Acl]) -> bool {
+    use AclOperation::{All, Describe, DescribeConfigs};
+    let is_limited = |allow: &&Acl| {
+        let covers_name = match allow.resource.pattern_type {
+            PatternType::Prefixed => deny.resource.name.starts_with(&allow.resource.name),
+            _ => allow.resource.name == "*",
+        };
+        let principals = [allow.principal.as_str(), deny.principal.as_str()];
+        allow.permission == AclPermission::Allow
+            && allow.resource.resource_type == deny.resource.resource_type
+            && covers_name
+            && (allow.principal == deny.principal || principals.contains(&EVERYONE))
+            // Other operations imply the two that describe.
+            && (matches!(deny.operation, All | Describe | DescribeConfigs) || [All, deny.operation].contains(&allow.operation))
+    };
+    deny.permission == AclPermission::Deny && others.iter().any(is_limited)
+}
+
 /// Workers do not tell the names of their topics, but nearly everyone follows Kafka's examples.
 fn is_named_as_state(topic: &str) -> bool {
     ["config", "offset", "status"].iter().any(|word| topic.to_ascii_lowercase().contains(word))

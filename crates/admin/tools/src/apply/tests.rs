@@ -182,6 +182,26 @@ fn a_prefix_limits_deletion_to_its_names_and_lists() {
 }
 
 #[test]
+fn a_prefix_keeps_a_deny_that_limits_a_grant_outside_it() {
+    let Files { prefixes, .. } = join(&["{prefix: shop., acls: []}"], "{}").unwrap();
+    let scope = Scope { prefixes, ..deleting() };
+    for (allow, expected) in [
+        ("principal: 'User:a', topic: '*', operations: Read", Action::Keep),
+        ("principal: 'User:*', topic: sh, patternType: prefixed, operations: All", Action::Keep),
+        ("principal: 'User:b', topic: '*', operations: Read", Action::Delete),
+        ("principal: 'User:a', topic: '*', operations: Write", Action::Delete),
+        ("principal: 'User:a', group: '*', operations: Read", Action::Delete),
+        ("principal: 'User:a', topic: billing., patternType: prefixed, operations: Read", Action::Delete),
+        ("principal: 'User:a', topic: shop., patternType: prefixed, operations: Read", Action::Delete),
+    ] {
+        let deny = "principal: 'User:a', topic: shop.pay, operations: Read, permission: deny";
+        let existing = resources(&format!("acls: [{{{allow}}}, {{{deny}}}]"));
+        let changes = plan::changes(&Resources::new(), &existing, &scope, &Protection::default());
+        assert!(!changes.is_empty() && changes.iter().all(|change| change.action == expected), "{allow}");
+    }
+}
+
+#[test]
 fn a_directory_has_its_subdirectories_but_no_schemas_or_variables() {
     let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| {

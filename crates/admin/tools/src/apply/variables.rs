@@ -1,7 +1,7 @@
 //! `${var.NAME}` in a file. It is replaced after parsing, so a value cannot change the file's structure. Any other `${…}`
 //! stays as it is, because it belongs to Connect's config providers or to a connector.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use text::Fault;
 
@@ -15,7 +15,11 @@ pub const ESCAPED_START: &str = "$${var.";
 const ADDED_BYTES_MAX: usize = 64 << 20;
 
 #[derive(Default)]
-pub struct Variables(BTreeMap<String, String>);
+pub struct Variables {
+    values: BTreeMap<String, String>,
+    /// The names in `--var` that no file has used so far. A `--var-file` often serves other files too.
+    pub unused: BTreeSet<String>,
+}
 
 impl Variables {
     /// Takes the text of a `--var-file`. Its values replace earlier ones.
@@ -34,7 +38,10 @@ impl Variables {
             Some((name, "")) => {
                 Err(format!("{name} is empty. If you mean that, write {name}: '' in a --var-file"))
             }
-            Some((name, value)) => self.set(name, value),
+            Some((name, value)) => {
+                self.unused.insert(name.to_owned());
+                self.set(name, value)
+            }
         }
     }
 
@@ -47,14 +54,15 @@ impl Variables {
         if value.contains(START) {
             return Err(format!("{name} cannot use another variable"));
         }
-        self.0.insert(name.to_owned(), value.to_owned());
+        self.values.insert(name.to_owned(), value.to_owned());
         Ok(())
     }
 
     /// Replaces the variables in the keys and values of a file.
-    pub fn fill(&self, root: &mut Node) -> Result<(), Fault> {
+    pub fn fill(&mut self, root: &mut Node) -> Result<(), Fault> {
         let Content::Map(lists) = &mut root.content else { return Ok(()) };
-        let mut filler = Filler { values: &self.0, added_bytes: 0, has_own_syntax: false };
+        let mut filler =
+            Filler { values: &self.values, unused: &mut self.unused, added_bytes: 0, has_own_syntax: false };
         for (key, list) in lists {
             filler.has_own_syntax = [Kind::Connectors, Kind::Schemas].iter().any(|kind| kind.key() == key);
             filler.fill(list)?;
@@ -69,6 +77,7 @@ fn is_name(text: &str) -> bool {
 
 struct Filler<'a> {
     values: &'a BTreeMap<String, String>,
+    unused: &'a mut BTreeSet<String>,
     added_bytes: usize,
     /// Whether `${NAME}` can have a meaning in the current list.
     has_own_syntax: bool,
@@ -119,6 +128,7 @@ impl Filler<'_> {
                 return Err(format!("expected {START}NAME}}. For this text itself, write {ESCAPED_START}"));
             };
             let value = self.values.get(name).ok_or_else(|| self.undefined(name))?;
+            self.unused.remove(name);
             self.added_bytes += value.len();
             if self.added_bytes > ADDED_BYTES_MAX {
                 return Err("the file is too large with the values of its variables".to_owned());
