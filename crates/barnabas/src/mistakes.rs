@@ -15,25 +15,26 @@ pub fn warn(path: impl AsRef<Path>) {
     }
 }
 
-/// The warnings about the files that a node's settings name.
-pub fn of_named_files(given: &ConfigurationValues) -> Vec<String> {
+/// The warnings about the files that a node's settings name, and those about its own file that `given` does not have.
+pub fn of_node(file: Option<&Path>, given: &ConfigurationValues) -> Vec<String> {
     let values = given.values();
     let paths = FILE_SETTINGS.iter().filter_map(|key| values.get(*key));
-    paths.flat_map(|path| of_file(Path::new(path))).collect()
+    let own = file.into_iter().flat_map(|path| losses(path, &read(path)));
+    own.chain(paths.flat_map(|path| of_file(Path::new(path)))).collect()
 }
 
-/// The service itself reports a file that it cannot read.
 fn of_file(path: &Path) -> Vec<String> {
-    // A pipe, as from `<(...)`, can be read only once.
-    if !path.is_file() {
-        return Vec::new();
-    }
-    let bytes = std::fs::read(path).unwrap_or_default();
+    let bytes = read(path);
     let is_json = text::decode(&bytes).is_ok_and(|text| text::trim(&text).starts_with(['{', '[']));
-    if is_json {
-        return Vec::new();
-    }
-    let losses =
-        tools::properties_losses(&bytes).into_iter().map(|loss| format!("{}: {loss}", path.display()));
-    text::mistakes::warnings(path, &bytes).into_iter().chain(losses).collect()
+    let warnings = if is_json { Vec::new() } else { text::mistakes::warnings(path, &bytes) };
+    [warnings, losses(path, &bytes)].concat()
+}
+
+/// The service itself reports a file that it cannot read. A pipe, as from `<(...)`, can be read only once.
+fn read(path: &Path) -> Vec<u8> {
+    if path.is_file() { std::fs::read(path).unwrap_or_default() } else { Vec::new() }
+}
+
+fn losses(path: &Path, bytes: &[u8]) -> Vec<String> {
+    tools::properties_losses(bytes).into_iter().map(|loss| format!("{}: {loss}", path.display())).collect()
 }

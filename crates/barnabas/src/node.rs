@@ -115,7 +115,7 @@ pub fn start(arguments: Vec<OsString>) -> ExitCode {
         if start.file.as_deref().is_none_or(Path::is_file)
             && let Ok(given) = given(start.file.as_ref(), &start.overrides)
         {
-            warn_all(&warnings(&given));
+            warn_all(&warnings(start.file.as_deref(), &given));
         }
         let log = start.log_file.unwrap_or_else(|| daemon::default_log("kafkaServer.out"));
         daemon::start_and_wait("server", &arguments[1..], &log)
@@ -145,7 +145,7 @@ fn run(start: &Start, reporter: &Reporter, temporary: Option<&Temporary>) -> any
         None => given(start.file.as_ref(), &start.overrides),
     };
     let mut given = given.map_err(anyhow::Error::msg)?;
-    warn_all(&mistakes::of_named_files(&given));
+    warn_all(&mistakes::of_node(start.file.as_deref(), &given));
     if let Err(error) = given.check() {
         // A warning may name the cause, such as a separator that hides a required key.
         warn_all(&given.warnings());
@@ -175,8 +175,8 @@ fn close_default_directory(given: &ConfigurationValues) {
     }
 }
 
-fn warnings(given: &ConfigurationValues) -> Vec<String> {
-    [given.warnings(), mistakes::of_named_files(given)].concat()
+fn warnings(file: Option<&Path>, given: &ConfigurationValues) -> Vec<String> {
+    [given.warnings(), mistakes::of_node(file, given)].concat()
 }
 
 fn warn_all(warnings: &[String]) {
@@ -200,7 +200,7 @@ pub fn check_config(arguments: Vec<OsString>) -> ExitCode {
         Ok(given) => given,
         Err(message) => return fail(&message),
     };
-    for warning in warnings(&given) {
+    for warning in warnings(file.as_deref(), &given) {
         println!("warning: {warning}");
     }
     let name = given.file_name().to_owned();

@@ -54,6 +54,22 @@ impl Encoder {
         }
     }
 
+    /// The other versions of a subject that the user has not chosen. It blocks.
+    pub(crate) fn other_versions(&self, registry: &Registry) -> Result<Vec<Encoder>, registry::Error> {
+        let Registered { subject, version, .. } = &self.registered;
+        if self.is_chosen || *version == Some(1) {
+            return Ok(Vec::new());
+        }
+        let all = registry.call("GET", &format!("/subjects/{}/versions", registry::escape(subject)), None)?;
+        let numbers =
+            all.as_array().into_iter().flatten().filter_map(|number| number.as_i64()?.try_into().ok());
+        let encoder = |number| {
+            let other = Encoder::chosen(registry, subject, Some(number), None)?;
+            Ok(Encoder { is_readable: self.is_readable, ..other })
+        };
+        numbers.filter(|number| Some(*number) != *version).map(encoder).collect()
+    }
+
     pub(crate) fn describe(&self) -> Option<String> {
         Some(format!("version {} of {}", self.registered.version?, self.registered.subject))
     }

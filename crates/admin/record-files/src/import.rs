@@ -1,6 +1,7 @@
 //! Turns input into records that are encoded and checked. It holds one record at a time, and its methods block.
 
 use std::io::{Read, Seek};
+use std::sync::OnceLock;
 
 use barnabas_schema_client::wire::{KEY_HEADER, VALUE_HEADER};
 use bytes::Bytes;
@@ -43,6 +44,8 @@ pub struct Import {
     pub schemas: Schemas,
     pub target: Target,
     pub warnings: Warnings,
+    /// Reading sets this to the names in a table's first row if they look like a header, but may as well be data.
+    pub guessed_header: OnceLock<String>,
 }
 
 impl Import {
@@ -118,7 +121,36 @@ impl Import {
         self.target.record_bytes_max.saturating_mul(TEXT_FACTOR).max(TEXT_LIMIT_MIN)
     }
 
-    fn record(&self, line: usize, mut value: Option<Vec<u8>>) -> Result<ProducerRecord, Error> {
+    /// Each version of its schema gives a key other bytes, so a key needs a tombstone for each version that it fits.
+    fn tombstones(&self, line: usize) -> Result<Vec<ProducerRecord>, Error> {
+        let mut records = Vec::new();
+        if let Schemas { registry: Some(registry), key: Some(encoder), .. } = &self.schemas
+            && self.template.key.is_some()
+        {
+            let others =
+                encoder.other_versions(registry).map_err(|error| Error::Schema(error.to_string()))?;
+            records.extend(others.iter().filter_map(|other| self.record(line, Some(other), None).ok()));
+        }
+        match self.record(line, self.schemas.key.as_ref(), None) {
+            Err(error) if records.is_empty() => return Err(error),
+            latest => records.extend(latest.ok()),
+        }
+        if records.len() > 1 {
+            let count = records.len();
+            warn_once!(
+                self.warnings,
+                "The key fits {count} versions of its schema, so each gets a tombstone."
+            );
+        }
+        Ok(records)
+    }
+
+    fn record(
+        &self,
+        line: usize,
+        key_encoder: Option<&Encoder>,
+        mut value: Option<Vec<u8>>,
+    ) -> Result<ProducerRecord, Error> {
         let options = &self.plan.options;
         let key = match (&options.key_field, &options.key_separator) {
             (Some(name), _) => Some(keys::from_field(value.as_deref().unwrap_or_default(), name)?.into()),
@@ -127,15 +159,15 @@ impl Import {
             }
             _ => self.template.key.clone(),
         };
-        let encode = |encoder: &Option<Encoder>, bytes: Option<Bytes>| match (encoder, bytes) {
+        let encode = |encoder: Option<&Encoder>, bytes: Option<Bytes>| match (encoder, bytes) {
             (Some(encoder), Some(json)) => {
                 encoder.encode(&json, self.rounding(line)).map(|bytes| Some(bytes.into()))
             }
             (_, bytes) => Ok(bytes),
         };
         let mut record = ProducerRecord {
-            key: encode(&self.schemas.key, key).map_err(|error| error.within("the key"))?,
-            value: encode(&self.schemas.value, value.map(Bytes::from))?,
+            key: encode(key_encoder, key).map_err(|error| error.within("the key"))?,
+            value: encode(self.schemas.value.as_ref(), value.map(Bytes::from))?,
             ..self.template.clone()
         };
         // Readers would prefer such a header to the new id.
@@ -226,7 +258,11 @@ impl<'a> Pass<'a> {
         if self.skips() {
             return Ok(());
         }
-        self.emit(line, self.import.record(line, value))
+        if value.is_some() {
+            return self.emit(line, self.import.record(line, self.import.schemas.key.as_ref(), value));
+        }
+        let tombstones = self.import.tombstones(line).map_err(|error| error.at(line))?;
+        tombstones.into_iter().try_for_each(|record| self.emit(line, Ok(record)))
     }
 
     /// Counts a record, and tells whether `--skip` covers it.

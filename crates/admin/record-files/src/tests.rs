@@ -59,6 +59,7 @@ impl Setup {
             schemas: Schemas { registry: self.registry.clone(), key: None, value },
             target: Target::new(3, self.configs.clone()),
             warnings,
+            guessed_header: Default::default(),
         }
     }
 
@@ -143,7 +144,8 @@ fn files_as_spreadsheets_save_them_give_the_same_records() {
         let csv = Setup::of("csv").with("key_field", "ID");
         let expected = r#"007={"id":"007","name":"a, b"};"#;
         csv.gives(text, 1, expected, warning);
-        csv.gives(Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)), 1, expected, warning);
+        let marked = format!("\u{feff}{}", text.trim_start_matches('\u{feff}'));
+        csv.gives(Vec::from_iter(marked.encode_utf16().flat_map(u16::to_le_bytes)), 1, expected, warning);
     }
 }
 
@@ -234,6 +236,8 @@ fn a_file_without_a_header_loses_no_row() {
     csv.gives("@timestamp,address1\n2026-01-31,12 Main St", 1, "@timestamp", "");
     csv.with("columns", "a,b").gives("1,5;x,y\n2,5;z,w", 2, r#"{"a":"1,5","b":"x,y"}"#, "");
     csv.with("columns", "a,b").refuses("1,2,3", "the row has 3 cells, and --columns has 2");
+    csv.with("columns", "id,,name").refuses("ID,x,name\n1,2,Ann", "add --header-line 1");
+    csv.gives("name, id\n\"Ann\", 1", 1, r#""id":"1""#, "");
     let renamed = csv.with("header_line", 1);
     renamed.with("columns", "id,a").gives(",a\n1017,x", 1, r#"={"id":"1017","a":"x"};"#, "");
     renamed.with("columns", ",a").gives(",a\n1017,x", 1, r#"={"a":"x"};"#, "");
@@ -289,6 +293,33 @@ fn local_numbers_and_dates_are_read_if_their_form_is_certain() {
     german.refuses("on\n01.02.26", "four digits");
     german.refuses("on\n12/31/2026", "no date in this --date-order");
     Setup::of("csv").with("date_order", "dmy").refuses("a\n1", "need a schema");
+}
+
+#[test]
+fn a_key_gets_a_tombstone_in_each_version_that_it_fits() {
+    let avro = |more: &str| {
+        format!(r#"{{"type":"record","name":"K","fields":[{{"name":"id","type":"long"}}{more}]}}"#)
+    };
+    let proto = |more: &str| format!("syntax = 'proto3'; message K {{ int64 id = 1; {more} }}");
+    for (language, first, second) in [
+        (Language::Avro, avro(""), avro(r#",{"name":"t","type":"string","default":""}"#)),
+        (Language::Protobuf, proto(""), proto("string t = 2;")),
+    ] {
+        let setup = Setup::of("lines").schema("t-key", language, &first).schema("t-key", language, &second);
+        let mut import = setup.import(Warnings::new(drop));
+        import.schemas.key = Encoder::of_topic(setup.registry.as_ref().unwrap(), "t", true).unwrap();
+        for (key, expected) in
+            [(r#"{"id":1}"#, &[1, 2][..]), (r#"{"id":1,"t":"x"}"#, &[2]), (r#"{"u":1}"#, &[])]
+        {
+            import.template.key = Some(key.into());
+            let mut ids = Vec::new();
+            let outcome = import.read_values(&mut [(1, None)].into_iter(), &mut |(_, record)| {
+                ids.push(record.key.unwrap()[4]);
+                Ok(())
+            });
+            assert!(ids == expected && outcome.is_err() == expected.is_empty(), "{key}: {ids:?}");
+        }
+    }
 }
 
 #[test]

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use bytes::Bytes;
 use client::{Admin, ConsumerRecord, Error, ProducerRecord, partition_of_key};
 
-use crate::Warnings;
 use crate::existing::Existing;
 use crate::warnings::warn_once;
+use crate::{Numbered, Warnings};
 
 /// A topic with so few offsets is searched completely. That also finds keys from before it has gained partitions.
 const SMALL_TOPIC_OFFSETS: i64 = 1_000_000;
@@ -20,13 +20,18 @@ pub struct Tombstones {
     partitions: HashMap<Bytes, BTreeSet<i32>>,
     /// Whether the input has values too, which a later tombstone of the input must reach.
     has_values: bool,
+    /// The keys of each line: one, or the same key in several versions of its schema.
+    lines: BTreeMap<usize, Vec<Bytes>>,
 }
 
 impl Tombstones {
     /// Takes each record of the input, before any is sent.
-    pub fn note(&mut self, record: &ProducerRecord) {
+    pub fn note(&mut self, (line, record): &Numbered) {
         match key_to_delete(record) {
-            Some(key) => _ = self.partitions.entry(key.clone()).or_default(),
+            Some(key) => {
+                self.partitions.entry(key.clone()).or_default();
+                self.lines.entry(*line).or_default().push(key.clone());
+            }
             None => self.has_values = true,
         }
     }
@@ -45,20 +50,25 @@ impl Tombstones {
         if let Err(error) = Box::pin(self.search(admin, topic, count, warnings)).await {
             return Err(self.refusal(&error.to_string(), count));
         }
+        if !self.has_values && self.is_any_missing() {
+            warn_once!(
+                warnings,
+                "The topic has no value with the key of a tombstone, so that deletes nothing. Check the key's spelling \
+                 and format."
+            );
+        }
         for (key, partitions) in &mut self.partitions {
             if self.has_values {
                 partitions.insert(partition_of_key(key, count));
-            } else if partitions.is_empty() {
-                warn_once!(
-                    warnings,
-                    "The topic has no value with the key of a tombstone, so that deletes nothing. Check the key's \
-                     spelling and format."
-                );
             } else if partitions.len() > 1 {
                 warn_once!(warnings, "A key is in the partitions {partitions:?}, so each gets a tombstone.");
             }
         }
         Ok(())
+    }
+
+    fn is_any_missing(&self) -> bool {
+        self.lines.values().any(|keys| keys.iter().all(|key| self.partitions[key].is_empty()))
     }
 
     /// Says that the search has failed, and how to do without it.
@@ -101,7 +111,7 @@ impl Tombstones {
         let mut first: BTreeSet<i32> =
             self.partitions.keys().flat_map(|key| usual_partitions(key, count)).collect();
         if offsets <= SMALL_TOPIC_OFFSETS {
-            first.extend(existing.ranges.keys());
+            first.extend(0..count);
         } else {
             warn_once!(
                 warnings,
@@ -109,8 +119,8 @@ impl Tombstones {
             );
         }
         self.read(&existing, &first).await?;
-        // A producer with a partitioner of its own may have written the key.
-        if !self.has_values && self.partitions.values().any(BTreeSet::is_empty) {
+        // The key may be from before the topic has gained partitions, or from a partitioner that is not known here.
+        if self.is_any_missing() {
             self.read(&existing, &(0..count).filter(|partition| !first.contains(partition)).collect())
                 .await?;
         }
@@ -120,7 +130,7 @@ impl Tombstones {
     async fn read(&mut self, existing: &Existing, partitions: &BTreeSet<i32>) -> Result<(), Error> {
         let mut ranges = BTreeMap::new();
         for partition in partitions {
-            let offline = || Error::Disconnected(format!("partition {partition} is not available"));
+            let offline = || Error::Disconnected(format!("partition {partition} is not available").into());
             ranges.insert(*partition, existing.ranges.get(partition).ok_or_else(offline)?.clone());
         }
         let has_several_keys = self.partitions.len() > 1;

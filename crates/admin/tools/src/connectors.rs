@@ -312,10 +312,10 @@ fn creation(parsed: &Parsed, name: &str) -> Result<Value, ToolExit> {
 fn read_file(path: &str) -> Result<Value, ToolExit> {
     let failed = |reason: &dyn std::fmt::Display| ToolExit::error(format!("{path}: {reason}"));
     let bytes = std::fs::read(path).map_err(|error| failed(&error))?;
+    if let Some(loss) = crate::properties_losses(&bytes).first() {
+        return Err(failed(&format!("{loss}.")));
+    }
     if !text::decode(&bytes).is_ok_and(|text| text::trim(&text).starts_with(['{', '['])) {
-        if let Some(loss) = crate::properties_losses(&bytes).first() {
-            return Err(failed(&format!("{loss}.")));
-        }
         return Ok(json!(connecting::parse_properties(path, &bytes).map_err(|error| failed(&error))?));
     }
     let json = text::json::parse(&bytes).map_err(|fault| failed(&fault))?;

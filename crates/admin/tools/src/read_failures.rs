@@ -8,6 +8,8 @@ use client::{Admin, Cluster, Consumer, Error, ErrorCode, TopicPartition};
 use cluster_view::ask_brokers;
 use health::{TieredTopic, TieredTopics};
 
+use crate::own_command;
+
 /// The tool has failed already, so it does not wait long for the cause.
 const CAUSE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The sentinel of ListOffsets for the record with the largest timestamp.
@@ -36,7 +38,7 @@ pub async fn offsets(
     for (partition, timestamp) in wanted {
         let Some(Err(error)) = found.get_mut(partition) else { continue };
         if !may_come_from_store(error, *timestamp) {
-            *error = crate::own_command::with_kafka_text(error.clone());
+            *error = own_command::with_kafka_text(with_plain_cause(error.clone()));
             continue;
         }
         if reports.is_none() {
@@ -50,9 +52,19 @@ pub async fn offsets(
 /// Adds the cause to the error of one ListOffsets request, as `offsets` does.
 pub async fn explained(admin: &Admin, partition: &TopicPartition, timestamp: i64, error: Error) -> Error {
     if !may_come_from_store(&error, timestamp) {
-        return error;
+        return with_plain_cause(error);
     }
     with_cause(&error, tiered_topics(&admin.cluster, CAUSE_TIMEOUT).await.0.get(&*partition.topic))
+}
+
+/// Kafka's text blames an election, which would have ended during the retries.
+fn with_plain_cause(error: Error) -> Error {
+    match error.code() {
+        Some(code @ ErrorCode::LeaderNotAvailable) if own_command::is_running() => {
+            Error::Broker(code, Some(format!("It has no leader. {SEE_STATUS}")))
+        }
+        _ => error,
+    }
 }
 
 fn may_come_from_store(error: &Error, timestamp: i64) -> bool {

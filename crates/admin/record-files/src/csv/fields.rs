@@ -215,7 +215,11 @@ impl Column<'_> {
             Kind::Boolean => match trimmed.to_ascii_lowercase().as_str() {
                 "true" | "t" | "yes" | "y" | "1" => "true".to_owned(),
                 "false" | "f" | "no" | "n" | "0" => "false".to_owned(),
-                _ => return Err(refusal("is neither true nor false")),
+                _ => {
+                    return Err(refusal(
+                        "is neither true nor false. Write true or false, yes or no, or 1 or 0",
+                    ));
+                }
             },
             Kind::Json if serde_json::from_str::<IgnoredAny>(trimmed).is_ok() => trimmed.to_owned(),
             Kind::Json => {

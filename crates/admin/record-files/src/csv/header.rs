@@ -37,16 +37,34 @@ pub fn compare(header: &Row, next: &Row, import: &Import) -> Result<(), Error> {
     if let Some(index) = header.texts().zip(next.texts()).position(is_alike) {
         return Err(refusal(header, &format!("looks like line {} in column {}", next.line, index + 1)));
     }
-    if !next.texts().any(is_value) {
+    let names = excerpt(&Vec::from_iter(header.texts()).join(", "));
+    if next.texts().any(is_value) {
+        // This is what most files with a header look like, so a warning would be a false alarm.
+        _ = import.guessed_header.set(names);
+    } else {
         warn_once!(
             import.warnings,
             "Line {0} is taken for the names of the columns: {1}. If it is data, name them with --columns. \
              --header-line {0} turns this warning off.",
             header.line,
-            excerpt(&Vec::from_iter(header.texts()).join(", "))
+            names
         );
     }
     Ok(())
+}
+
+/// Refuses a first row that repeats the names in `--columns`.
+pub fn check_is_data(first: &Row, import: &Import) -> Result<(), Error> {
+    let names = import.plan.columns().unwrap_or_default();
+    let is_name =
+        |(name, cell): (&&str, &str)| name.is_empty() || name.eq_ignore_ascii_case(text::trim(cell));
+    if import.plan.options.skip > 0 || !names.iter().zip(first.texts()).all(is_name) {
+        return Ok(());
+    }
+    Err(Error::Input(format!(
+        "line {0} has the names in --columns, so it seems to be a header. To leave it out, add --header-line {0}",
+        first.line
+    )))
 }
 
 fn refusal(header: &Row, sign: &str) -> Error {
@@ -59,6 +77,7 @@ fn refusal(header: &Row, sign: &str) -> Error {
 
 /// Whether a text is hardly the name of a column.
 fn is_value(text: &str) -> bool {
+    let text = text.trim_matches(' ');
     let is_address = text.split_once('@').is_some_and(|(user, host)| !user.is_empty() && host.contains('.'));
     is_numeric(text)
         || text.parse::<f64>().is_ok_and(f64::is_finite)

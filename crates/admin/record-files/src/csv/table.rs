@@ -23,10 +23,10 @@ pub fn read(
     let layout = Layout::find(text, &import.plan, &fields)?;
     layout.seek(text)?;
     let mut header = None;
-    let mut needs_comparison = false;
+    let mut checks_first_record = true;
     if import.plan.options.columns.is_none() || import.plan.options.header_line.is_some() {
         let Some(row) = read_header(text, &layout, import)? else { return Ok(()) };
-        needs_comparison = !header::check(&row, layout.has_titles, &fields, import)?;
+        checks_first_record = !header::check(&row, layout.has_titles, &fields, import)?;
         header = Some(row);
     }
     let mut table = Table::new(header.as_ref(), &fields, layout.dialect, import)?;
@@ -37,10 +37,11 @@ pub fn read(
         if !table.is_record(&row) {
             continue;
         }
-        if let Some(header) = &header
-            && std::mem::take(&mut needs_comparison)
-        {
-            header::compare(header, &row, import)?;
+        if std::mem::take(&mut checks_first_record) {
+            match &header {
+                Some(header) => header::compare(header, &row, import)?,
+                None => header::check_is_data(&row, import)?,
+            }
         }
         each(row.line, table.object(&row).map_err(|reason| Error::Input(reason).at(row.line))?)?;
     }

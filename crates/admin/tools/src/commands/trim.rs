@@ -16,7 +16,7 @@ use crate::output::say;
 use crate::topics::{self, patterns};
 use crate::{ToolExit, consume, dates, own_command};
 
-const EMPTIED: &str = "Barnabas removes their bytes from its disks within about ten minutes.";
+const EMPTIED: &str = "Barnabas removes their bytes from its disks within about ten minutes, and from a stopped broker after its start.";
 const TRIMMED: &str = "Their bytes stay on the disks until all records of their segment are deleted.";
 const ELSEWHERE: &str =
     "Backups keep them until they expire. A running mirror deletes them too, but MirrorMaker does not.";

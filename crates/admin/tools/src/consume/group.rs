@@ -2,6 +2,7 @@
 //!
 //! Whenever this module waits, the consumer's positions lie just behind the records that are printed or filtered out.
 //! So they can be committed at any time, also after a signal or an error. With a pipe, its reader must have them first.
+//! The last record of `--max` goes into a pipe alone, so that a reader that ends after it differs from one that ends earlier.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
@@ -32,6 +33,8 @@ struct Member<'a> {
     ranges: Ranges,
     follows: bool,
     has_pipe: bool,
+    /// Whether the last record of `--max` is printed.
+    has_printed_last: bool,
     /// The offset of each partition that needs no commit: the last committed one, or the one at which reading began.
     committed: BTreeMap<TopicPartition, i64>,
     /// Why the last commit has failed, if a later one may succeed.
@@ -53,7 +56,7 @@ pub async fn print(
     properties.insert("enable.auto.commit".to_owned(), "false".to_owned());
     properties.entry("client.id".to_owned()).or_insert_with(|| "barnabas-consume".to_owned());
     let options = connecting::consumer_options(&properties)?;
-    let consumer = Consumer::with_options(connecting::logging_cluster(&properties)?, options);
+    let consumer = Consumer::new(connecting::logging_cluster(&properties)?, options);
     let mut member = Member {
         group,
         reader,
@@ -61,6 +64,7 @@ pub async fn print(
         ranges,
         follows,
         has_pipe: pipe::is_output(),
+        has_printed_last: false,
         committed: BTreeMap::new(),
         commit_error: None,
         assigned_at: None,
@@ -103,10 +107,10 @@ impl Member<'_> {
             self.consumer.subscribe(topics.into_iter().map(String::from).collect())?;
             let records = self.consumer.poll(POLL_TIMEOUT).await?;
             let has_records = !records.is_empty();
-            self.print(records, printer)?;
+            let is_before_last = self.print(records, printer)?;
             self.take_resets();
             // A poll that precedes a rebalance has no records.
-            let is_busy = has_records && !self.has_reached_ends();
+            let is_busy = has_records && !is_before_last && !self.has_reached_ends();
             if !self.has_pipe || !is_busy || committed_at.elapsed() > PIPE_COMMIT_INTERVAL {
                 self.wait_for_reader().await?;
                 self.commit().await?;
@@ -114,6 +118,9 @@ impl Member<'_> {
             }
             if self.take_rebalances() || has_records {
                 progress_at = Instant::now();
+            }
+            if self.has_printed_last {
+                break;
             }
             if self.follows {
                 printer::check_output()?;
@@ -136,26 +143,34 @@ impl Member<'_> {
     }
 
     async fn wait_for_reader(&mut self) -> Result<(), ToolExit> {
-        if self.has_pipe && !self.moved().is_empty() { pipe::wait_until_read().await } else { Ok(()) }
+        if self.has_pipe && !self.moved().is_empty() {
+            pipe::wait_until_read(self.has_printed_last).await
+        } else {
+            Ok(())
+        }
     }
 
-    /// Prints records, and moves the consumer back to those that are not printed.
-    fn print(&mut self, records: Vec<ConsumerRecord>, printer: &mut Printer) -> Result<(), ToolExit> {
+    /// Prints records, and moves the consumer back to those that are not printed. Returns whether it has stopped before
+    /// the last record of `--max`.
+    fn print(&mut self, records: Vec<ConsumerRecord>, printer: &mut Printer) -> Result<bool, ToolExit> {
         for record in &records {
             self.committed.entry(partition_of(record)).or_insert(record.offset);
         }
         let (wanted, beyond): (Vec<_>, Vec<_>) =
             records.into_iter().partition(|record| record.offset < self.end(&partition_of(record)));
-        let (done, outcome) = printer.print_some(&wanted);
+        let holds_last = self.has_pipe && !printer.wants_only_one();
+        let (done, outcome) = printer.print_some(&wanted, holds_last);
+        let is_before_last = holds_last && printer.wants_only_one();
+        self.has_printed_last = !printer.wants_more();
         let mut first_unprinted = BTreeMap::new();
         for record in wanted.iter().skip(done).chain(&beyond) {
             first_unprinted.entry(partition_of(record)).or_insert(record.offset);
         }
         for (partition, offset) in first_unprinted {
             self.consumer.seek(&partition, offset);
-            self.consumer.pause(&partition, true);
+            self.consumer.pause(&partition, !is_before_last);
         }
-        outcome
+        outcome.map(|()| is_before_last)
     }
 
     /// A partition that was added after the start has no records to read, unless it is followed.
@@ -264,7 +279,7 @@ impl Member<'_> {
         } else {
             note!(
                 "WARN The pipe's reader may not have taken all records, so the last ones are not committed, and the group \
-                 gets them again. To take only some records, use --max without head."
+                 gets them again. To take only some records, give their number with --max."
             );
         }
         self.report_commit_error();

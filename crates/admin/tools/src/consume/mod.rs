@@ -133,7 +133,6 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
     for names in [
         ["follow", "until"],
         ["offset", "since"],
-        ["raw", "schema-registry-url"],
         ["topic", "pattern"],
         ["pattern", "partition"],
         ["json", "format"],

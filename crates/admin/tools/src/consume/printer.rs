@@ -64,7 +64,7 @@ impl Printer {
 
     /// Returns whether more records are wanted.
     pub fn print(&mut self, records: Vec<ConsumerRecord>) -> Result<bool, ToolExit> {
-        self.print_some(&records).1?;
+        self.print_some(&records, false).1?;
         Ok(self.wants_more())
     }
 
@@ -72,12 +72,21 @@ impl Printer {
         self.records_left > 0
     }
 
-    /// Also returns how many records from the start are certainly written or filtered out.
-    pub fn print_some(&mut self, records: &[ConsumerRecord]) -> (usize, Result<(), ToolExit>) {
+    pub fn wants_only_one(&self) -> bool {
+        self.records_left == 1
+    }
+
+    /// Also returns how many records from the start are certainly written or filtered out. With `holds_last`, it stops
+    /// before the last record of `--max`.
+    pub fn print_some(
+        &mut self,
+        records: &[ConsumerRecord],
+        holds_last: bool,
+    ) -> (usize, Result<(), ToolExit>) {
         let mut done = 0;
         let mut outcome = Ok(());
         for record in records {
-            if !self.wants_more() {
+            if !self.wants_more() || holds_last && self.wants_only_one() {
                 break;
             }
             outcome = self.take_if_selected(record);
@@ -190,14 +199,18 @@ impl Printer {
     }
 }
 
-/// Fails if the reader of the pipe has gone.
+/// Fails if the reader of the pipe or the socket has gone.
 pub fn check_output() -> Result<(), ToolExit> {
-    let out = io::stdout();
-    let mut polled = [PollFd::new(&out, PollFlags::OUT)];
-    if poll(&mut polled, Some(&Timespec::default())).is_ok() && polled[0].revents().contains(PollFlags::ERR) {
+    if output_events().intersects(PollFlags::ERR | PollFlags::HUP) {
         return Err(cannot_write(ErrorKind::BrokenPipe.into()));
     }
     Ok(())
+}
+
+pub fn output_events() -> PollFlags {
+    let out = io::stdout();
+    let mut polled = [PollFd::new(&out, PollFlags::OUT)];
+    poll(&mut polled, Some(&Timespec::default())).map_or(PollFlags::empty(), |_| polled[0].revents())
 }
 
 fn cannot_write(error: io::Error) -> ToolExit {

@@ -20,6 +20,8 @@ use crate::output::note;
 use crate::services::PendingRegistry;
 use crate::{ToolExit, tool_exit};
 
+pub const RAW_HAS_NO_FIELDS: &str = "Check its spelling. With --raw, a record with a schema has no fields.";
+
 /// A key, a value, or the value of a header.
 pub enum Content<'a> {
     Null,
@@ -56,6 +58,8 @@ pub struct View {
     registry_advice: String,
     /// Whether records that are not decoded make the result wrong.
     needs_fields: bool,
+    /// Whether a filter or a count looks into the records, so that `--raw` would change its result.
+    looks_inside: bool,
     /// Whether the records that are passed get committed, so that a second run cannot correct the result.
     commits: bool,
     is_dump: bool,
@@ -90,9 +94,11 @@ impl View {
         let filter = Filter::new(&conditions).map_err(ToolExit::error)?;
         warn_of_unused(parsed, &filter);
         let is_dump = parsed.values("format") == ["dump"];
+        let looks_inside = !filter.selects_all() || parsed.has("group-by");
         Ok(View {
             topics,
-            needs_fields: !filter.selects_all() || parsed.has("group-by") || is_dump,
+            needs_fields: looks_inside || is_dump,
+            looks_inside,
             commits: parsed.has("group"),
             is_dump,
             has_decoded: false,
@@ -189,6 +195,7 @@ impl View {
         for field in self.filter.missing_fields() {
             let advice = match field.as_str() {
                 "_topic" | "_partition" => "Only --group-by knows it. Name the topics, or use --partition.",
+                _ if self.is_raw => RAW_HAS_NO_FIELDS,
                 _ => "Check its spelling and its case. If it is a text, put it in quotes.",
             };
             note!("WARN --filter has found the field {field} in no record, and takes it for null. {advice}");
@@ -295,12 +302,14 @@ impl View {
 
     fn without_registry(&self, record: &ConsumerRecord, reason: &str) -> ToolExit {
         let partition = self.topics.label(&partition_of(record));
-        let (result, remedy) = match self.is_dump {
-            true => ("dump", "For a dump of the bytes without their schemas, add --raw."),
-            false => ("output", "To take the bytes as they are, add --raw."),
+        let result = if self.is_dump { "dump" } else { "output" };
+        let remedy = match (self.looks_inside, self.is_dump) {
+            (true, _) => "",
+            (false, true) => " For a dump of the bytes without their schemas, add --raw.",
+            (false, false) => " To take the bytes as they are, add --raw.",
         };
         ToolExit::error(format!(
-            "The {result} is incomplete: offset {} of partition {partition} needs the schema registry. {remedy}\n{reason}",
+            "The {result} is incomplete: offset {} of partition {partition} needs the schema registry.{remedy}\n{reason}",
             record.offset
         ))
     }

@@ -89,7 +89,7 @@ fn twice(
 ) -> Result<(), Error> {
     let mut left = 0_u64;
     let mut tombstones = Tombstones::default();
-    let format = pass(&mut |(_, record)| {
+    let format = pass(&mut |record| {
         left += 1;
         tombstones.note(&record);
         Ok(())

@@ -108,13 +108,12 @@ pub const COMMAND_LINE: CommandLine = CommandLine {
 };
 
 /// Options that exclude each other.
-const ALTERNATIVES: [&[&str]; 6] = [
+const ALTERNATIVES: [&[&str]; 5] = [
     &["value", "file", "tombstone"],
     &["key", "key-field", "key-separator"],
     &["value", "tombstone", "format"],
     &["value", "tombstone", "encoding"],
     &["raw", "subject"],
-    &["raw", "schema-registry-url"],
 ];
 
 /// The bytes of the records that are read, and that the producer has not taken yet. A larger record waits alone.
@@ -156,7 +155,8 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let mut config = ProducerConfig::from_properties(&properties)?;
         let mut target = Target::describe(&admin, topic, partitions.len()).await;
         target.configure(&properties, &mut config);
-        let import = Arc::new(Import { plan, template, schemas, target, warnings });
+        let import =
+            Arc::new(Import { plan, template, schemas, target, warnings, guessed_header: OnceLock::new() });
         let producer = Producer::new(cluster, config);
         // After a signal, the tool would otherwise go on sending until `delivery.timeout.ms`.
         producer.end_with_runtime();
@@ -176,7 +176,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         let sent = sent.and(summary.failure.as_ref().map_or(Ok(()), |_| Err(ToolExit::Code(1))));
         let format = *format.get().unwrap_or(&Format::Lines);
         let schema = if parsed.has("tombstone") { None } else { import.schema_name(format) };
-        report(&summary, topic, schema, sent.is_ok(), parsed.has("json"));
+        report(&summary, &import, schema, sent.is_ok(), parsed.has("json"));
         sent
     })
 }
@@ -308,7 +308,8 @@ async fn send_all(
     Err(stop)
 }
 
-fn report(summary: &Summary, topic: &str, schema: Option<String>, is_complete: bool, as_json: bool) {
+fn report(summary: &Summary, import: &Import, schema: Option<String>, is_complete: bool, as_json: bool) {
+    let topic: &str = &import.template.topic;
     let Summary { written, failed, unknown, .. } = *summary;
     let mut json =
         json!({ "topic": topic, "written": written, "failed": failed, "unknown": unknown, "schema": schema });
@@ -321,6 +322,11 @@ fn report(summary: &Summary, topic: &str, schema: Option<String>, is_complete: b
         json["skip"] = json!(summary.skip);
         json["also_written"] = json!(summary.also_written);
     }
+    let mut header = String::new();
+    if let Some(names) = import.guessed_header.get() {
+        header = format!(" The first row was taken for the header: {names}.");
+        json["header"] = json!(names);
+    }
     if as_json {
         return say!("{json:#}");
     }
@@ -328,5 +334,5 @@ fn report(summary: &Summary, topic: &str, schema: Option<String>, is_complete: b
     let failures = if failed > 0 { format!(" {failed} failed.") } else { String::new() };
     let doubts =
         if unknown > 0 { format!(" {unknown} more may or may not be written.") } else { String::new() };
-    say!("Wrote {} to {topic}{schema}.{failures}{doubts}", text::plural(written as usize, "record"));
+    say!("Wrote {} to {topic}{schema}.{failures}{doubts}{header}", text::plural(written as usize, "record"));
 }

@@ -123,7 +123,7 @@ impl Search {
         self.tries_default_port = first_server.is_some_and(is_loopback);
         let connect = || connecting::silent_cluster(&connecting::of_brokers(self.properties.clone()));
         let cluster = cluster.cloned().map_or_else(connect, Ok).map_err(|error| error.to_string())?;
-        self.survey = Survey::of(&cluster, self.service, &self.properties).await?;
+        self.survey = Survey::of(&cluster, self.service).await?;
         if self.tries_default_port && self.purpose == Purpose::Records {
             // A request for this topic by its name would be logged as denied for most users.
             let topics = cluster.refresh(None).await.map(|metadata| metadata.topics).unwrap_or_default();
@@ -141,14 +141,19 @@ impl Search {
         let normalized = |url: &str| url.trim().trim_end_matches('/').replace("//localhost:", "//127.0.0.1:");
         let mut endpoints = self.survey.endpoints.clone();
         if let Some(named) = self.named_url() {
-            endpoints.retain(|(url, _)| normalized(url) == normalized(named));
+            endpoints.retain(|(url, _)| named.split(',').any(|named| normalized(url) == normalized(named)));
         }
         endpoints.sort_by_key(|(url, _)| !url.starts_with("https:"));
         endpoints.truncate(ATTEMPTS_MAX);
         let mut obstacle = None;
         for (url, needs_login) in &endpoints {
             match self.try_announced(url, *needs_login, TIMEOUT / endpoints.len() as u32) {
-                Ok(properties) => return Ok(Found { properties, warning: None }),
+                Ok(mut properties) => {
+                    if self.named_url().is_some() {
+                        properties.insert(self.service.key("url"), with_alternatives(url, &endpoints));
+                    }
+                    return Ok(Found { properties, warning: None });
+                }
                 Err(reason) => obstacle = obstacle.or(Some(reason)),
             }
         }
@@ -183,6 +188,8 @@ impl Search {
             Ok(_) => {
                 Err(format!("{url} belongs to another cluster. The node's port may be mapped to another one"))
             }
+            // Without the inherited settings, the user's request would fail too, and for a wrong reason.
+            Err(reason) if self.named_url().is_some() && denials::is_about_access(&reason) => Ok(properties),
             Err(reason) => Err(reason),
         }
     }
@@ -256,6 +263,13 @@ impl Search {
             id.map(str::to_owned).ok_or_else(|| format!("{url} does not name its cluster"))
         }))
     }
+}
+
+/// A list that begins with `url`. The others have its scheme, so they may get the same settings.
+fn with_alternatives(url: &str, endpoints: &[(String, bool)]) -> String {
+    let is_alike = |other: &&str| *other != url && other.starts_with("https:") == url.starts_with("https:");
+    let others = endpoints.iter().map(|(other, _)| other.as_str()).filter(is_alike);
+    Vec::from_iter([url].into_iter().chain(others)).join(",")
 }
 
 #[cfg(test)]

@@ -1,7 +1,9 @@
 //! `consume` with several topics, filters, counts and formats.
 
+use std::io::Read;
+
 use super::records::{node_with_profile, run};
-use super::user::{User, wait_until};
+use super::user::{User, unused_ports, wait_until};
 
 #[test]
 fn topics_are_searched_and_counted_together() {
@@ -34,6 +36,13 @@ fn topics_are_searched_and_counted_together() {
     );
     run(&user, 0, r"printf '\0\0\0\0\1x' | barnabas produce ba1 --raw", "");
     run(&user, 1, "barnabas consume ba1 --format dump", "add --raw");
+    let no_registry =
+        format!("barnabas consume ba1 --schema-registry-url http://127.0.0.1:{}", unused_ports());
+    run(&user, 0, &format!("{no_registry} --format dump --raw"), "barnabas_dump");
+    assert!(
+        !run(&user, 1, &format!("{no_registry} --group-by a"), "needs the schema registry").contains("--raw")
+    );
+    run(&user, 0, "barnabas consume ba1 --group-by a --raw", "a record with a schema has no fields");
     run(&user, 1, "barnabas consume a1 --value-format int64", "does not have the chosen format");
     run(&user, 1, "barnabas consume --pattern a", "No topic");
     run(&user, 1, "barnabas consume a1 --count --follow", "--follow");
@@ -167,7 +176,18 @@ fn a_group_commits_only_what_is_printed_or_filtered_out() {
     run(&user, 0, "barnabas topics create t --partitions 1; seq 9 | barnabas produce t", "");
     let consume = |flags: &str| run(&user, 0, &format!("barnabas consume t --group g {flags}"), "");
     run(&user, 0, "barnabas consume t --group g | head -1", "the group gets them again");
-    assert_eq!(consume("--max 2"), "1\n2\n");
+    run(&user, 0, "barnabas consume t --group g --max 5 | head -1", "the group gets them again");
+    run(&user, 0, "barnabas consume t --group g --max 1 | true", "the group gets them again");
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let into_socket = format!(
+        "barnabas consume t --group g > /dev/tcp/127.0.0.1/{}",
+        listener.local_addr().unwrap().port()
+    );
+    std::thread::spawn(move || listener.accept().unwrap().0.read_exact(&mut [0; 2]));
+    run(&user, 141, &into_socket, "the group gets them again");
+    assert_eq!(consume("--max 1 | { read a; echo $a; }"), "1\n");
+    assert_eq!(consume("--max 2 --follow | head -2"), "2\n3\n");
+    assert_eq!(consume("--max 1"), "4\n");
     run(&user, 1, "barnabas consume t --group g > /dev/full", "");
     assert_eq!(consume("--search 5 --max 1"), "5\n");
     assert_eq!(consume(""), "6\n7\n8\n9\n");

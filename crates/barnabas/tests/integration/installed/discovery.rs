@@ -37,6 +37,8 @@ fn an_ordinary_user_writes_with_schemas_and_is_told_when_that_fails() {
     // A URL that no broker announces gets neither the CA nor the login.
     shop(0, &format!("schemas list --schema-registry-url https://localhost:{}", port + 2), "orders-value");
     shop(1, &format!("schemas list --schema-registry-url https://localhost:{}/other", port + 2), "TLS");
+    let list = format!("https://localhost:{},https://localhost:{}", port + 3, port + 2);
+    shop(0, &format!("schemas list --schema-registry-url {list}"), "orders-value");
 
     user.run(0, "barnabas profiles set shop --config schema.registry.basic.auth.user.info=shop:wrong");
     shop(0, "produce orders --raw --value stray", "");
@@ -63,6 +65,31 @@ fn an_ordinary_user_writes_with_schemas_and_is_told_when_that_fails() {
     admin(0, grant, "");
     shop(1, "connectors delete c", "acls allow shop --operation Alter --cluster");
     shop(1, "schemas register t-value --file long.avsc", "acls allow shop --operation Write --topic t\n");
+}
+
+#[test]
+fn a_team_may_name_a_worker_that_denies_it_access() {
+    let user = User::new();
+    let port = unused_ports();
+    user.run(0, &format!("barnabas secure --host localhost --port {port} --folder c"));
+    let worker = format!("https://localhost:{}", port + 2);
+    let server = format!(
+        "barnabas server c/node-1.properties --override barnabas.console.listener= \
+         --override barnabas.schema.registry.listener= --override connect.listeners={worker} \
+         --override group.initial.rebalance.delay.ms=0"
+    );
+    let _node = user.launch(&server, 1);
+    wait_until(|| user.read("1.out").contains("is ready"));
+    let admin = |line: &str| user.run(0, &format!("barnabas {line} --command-config c/admin.properties"));
+    admin("users add shop <<< secret");
+    admin("topics create shop.a shop.old");
+    admin("acls allow shop --operation All --resource-pattern-type prefixed --topic shop.");
+    admin(&format!("connectors list --connect-url {worker}"));
+    user.run(0, "barnabas profiles set shop --from-file c/admin.properties --user shop <<< secret");
+    user.run(0, "echo '{prefix: shop., topics: [name: shop.a]}' > shop.yaml");
+    let apply =
+        format!("barnabas apply shop.yaml --delete topics --connect-url {worker} --profile shop --var evn=a");
+    assert!(user.expect(0, &apply, "- topic shop.old").contains("No file uses the variable evn"));
 }
 
 #[test]

@@ -228,6 +228,13 @@ fn files_are_encoded_with_the_schema_in_the_nodes_registry() {
     schemas(0, "show t-value", "logicalType");
 
     run(&user, 0, "barnabas topics create t", "");
+    run(&user, 0, "barnabas topics create plain", "");
+    run(
+        &user,
+        0,
+        r"printf 'Ann,n/a\nBob,7' | barnabas produce plain --format csv",
+        "for the header: Ann, n/a.",
+    );
     std::fs::write(user.path("bad.csv"), "id,count,amount\na,1,1\nb,x,1\n").unwrap();
     run(&user, 1, "barnabas produce t --file bad.csv", "bad.csv: line 3: column count: 'x' is not a number");
     run(&user, 1, "cat bad.csv | barnabas produce t", "Add --format csv");
@@ -278,6 +285,8 @@ fn a_connector_is_created_changed_and_deleted() {
     wait_until(|| run(&user, 0, "barnabas connectors list; true", "").starts_with("NAME"));
     run(&user, 0, "barnabas connectors plugins", "FileStreamSource");
     run(&user, 1, r"echo 'a=^\d' > g; barnabas connectors create c --file g", "Double the backslash");
+    run(&user, 1, r#"echo '{"a":1,"a":2}' > j; barnabas connectors create c --file j"#, "has two values");
+    run(&user, 1, "barnabas check-config g", "Double the backslash");
     run(&user, 1, "barnabas connectors create c --config connector.class=None", "Connect responds with");
     run(
         &user,

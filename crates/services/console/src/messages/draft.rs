@@ -151,8 +151,14 @@ impl Draft {
         warnings: Warnings,
         caller: &Caller,
     ) -> Result<(Vec<Numbered>, Option<String>), ApiError> {
-        let import =
-            Import { plan: self.plan()?, template: self.take_template(topic)?, schemas, target, warnings };
+        let import = Import {
+            plan: self.plan()?,
+            template: self.take_template(topic)?,
+            schemas,
+            target,
+            warnings,
+            guessed_header: Default::default(),
+        };
         let value = self.value_encoding.bytes("value", self.value)?;
         let mut records = Vec::new();
         let mut bytes = 0;

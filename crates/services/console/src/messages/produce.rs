@@ -167,7 +167,7 @@ async fn locate(
     warnings: &Warnings,
 ) -> Result<Tombstones, ApiError> {
     let mut tombstones = Tombstones::default();
-    for (_, record) in records {
+    for record in records {
         tombstones.note(record);
     }
     let count = partitions.max(1) as i32;
