@@ -3,9 +3,7 @@
 
 use std::time::Duration;
 
-use barnabas_client::{
-    ClientConfig, Cluster, Consumer, ConsumerConfig, ConsumerOptions, GroupProtocol, OffsetReset,
-};
+use barnabas_client::{ClientConfig, Cluster, Consumer, ConsumerConfig, GroupProtocol, OffsetReset};
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
@@ -21,12 +19,11 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     });
     let config = ConsumerConfig {
         group_id: Some(group.clone()),
+        group_protocol: GroupProtocol::Consumer,
         offset_reset: OffsetReset::Earliest,
         ..Default::default()
     };
-    let mut options = ConsumerOptions::from(config);
-    options.group_protocol = GroupProtocol::Consumer;
-    let mut consumer = Consumer::with_options(cluster, options);
+    let mut consumer = Consumer::new(cluster, config);
     consumer.subscribe(vec![topic.clone()])?;
     while missing > 0 {
         for record in consumer.poll(Duration::from_secs(1)).await? {

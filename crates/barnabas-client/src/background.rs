@@ -55,7 +55,7 @@ pub async fn call<T: Send + 'static>(
     cluster: &Cluster,
     request: impl Future<Output = Result<T, Error>> + Send + 'static,
 ) -> Result<T, Error> {
-    Task(spawn(cluster, request)).await.map_err(|error| Error::Disconnected(error.to_string()))?
+    Task(spawn(cluster, request)).await.map_err(|error| Error::Disconnected(error.to_string().into()))?
 }
 
 /// `ClientConfig::warn` for the tasks of `spawn`.

@@ -28,10 +28,8 @@ use pool::{Pool, Purpose};
 use crate::boxed::BoxFuture;
 use crate::connection::LATE_AFTER;
 use crate::random::SHARED;
-use crate::{
-    Broker, ClientConfig, ClusterOptions, Connection, Error, Metadata, PartitionMetadata, Properties,
-    TopicMetadata,
-};
+use crate::raw::Connection;
+use crate::{Broker, ClientConfig, Error, Metadata, PartitionMetadata, Properties, TopicMetadata};
 
 /// A handle to a cluster, shared by producers, consumers and admin clients. Clones refer to the same cluster.
 /// Each consumer opens connections of its own, so nothing waits behind its fetches or its joins.
@@ -43,7 +41,7 @@ pub struct Cluster {
 
 #[derive(Debug)]
 struct Inner {
-    options: ClusterOptions,
+    config: ClientConfig,
     state: Arc<Mutex<State>>,
 }
 
@@ -82,30 +80,27 @@ async fn check_names(config: &ClientConfig) -> Result<(), Error> {
 }
 
 impl Cluster {
-    /// Creates a handle to a cluster without TLS and SASL. No connection is opened yet.
-    pub fn new(config: ClientConfig) -> Cluster {
-        Cluster::with_options(config.into())
-    }
-
-    /// Like `new`, from Kafka's client properties, which may ask for TLS and SASL.
-    pub fn from_properties(properties: &Properties) -> Result<Cluster, Error> {
-        ClusterOptions::from_properties(properties).map(Cluster::with_options)
-    }
-
-    /// Like `new`, with all settings. Warnings about certificates go to `ClientConfig::warn`.
-    pub fn with_options(mut options: ClusterOptions) -> Cluster {
-        options.security.warnings.drain(..).for_each(|warning| (options.config.warn)(&warning));
+    /// Creates a handle to a cluster. No connection is opened yet. Warnings about certificates go to `ClientConfig::warn`.
+    pub fn new(mut config: ClientConfig) -> Cluster {
+        for warning in config.security.warnings.drain(..) {
+            (config.warn)(&warning);
+        }
         let ClientConfig { request_timeout, metadata_max_age, retry_backoff, retry_backoff_max, .. } =
-            &mut options.config;
+            &mut config;
         for time in [request_timeout, metadata_max_age, retry_backoff, retry_backoff_max] {
             *time = TIMEOUT_MAX.min(*time);
         }
-        Cluster { inner: Arc::new(Inner { options, state: Arc::default() }), pool: Arc::default() }
+        Cluster { inner: Arc::new(Inner { config, state: Arc::default() }), pool: Arc::default() }
+    }
+
+    /// Like `new`, from Kafka's client properties.
+    pub fn from_properties(properties: &Properties) -> Result<Cluster, Error> {
+        ClientConfig::from_properties(properties).map(Cluster::new)
     }
 
     /// A handle with the same settings and connections of its own, whose requests do not wait behind those of `self`.
     pub fn with_own_connections(&self) -> Cluster {
-        Cluster::with_options(self.options().clone())
+        Cluster::new(self.config().clone())
     }
 
     /// Like `with_own_connections`, but the two handles share their metadata.
@@ -115,12 +110,7 @@ impl Cluster {
 
     /// The configuration with which the cluster was created.
     pub fn config(&self) -> &ClientConfig {
-        &self.inner.options.config
-    }
-
-    /// All settings with which the cluster was created.
-    pub fn options(&self) -> &ClusterOptions {
-        &self.inner.options
+        &self.inner.config
     }
 
     /// Returns the cached metadata without sending a request.
@@ -156,7 +146,7 @@ impl Cluster {
             if known.is_empty() && !std::mem::replace(&mut self.state().has_checked_names, true) {
                 check_names(config).await?;
             }
-            let uses_bootstrap = known.is_empty() || self.options().rebootstraps;
+            let uses_bootstrap = known.is_empty() || self.config().rebootstraps;
             let bootstrap =
                 config.bootstrap_servers.iter().filter(|server| uses_bootstrap && !known.contains(server));
             let mut last = None;
@@ -212,8 +202,9 @@ impl Cluster {
                 }
                 let state = self.state();
                 let known = state.metadata.brokers.get(&id).map(|b| b.address());
-                known
-                    .ok_or_else(|| Error::Disconnected(format!("broker {id} is not known to the cluster")))?
+                known.ok_or_else(|| {
+                    Error::Disconnected(format!("broker {id} is not known to the cluster").into())
+                })?
             }
         };
         self.connect(&address).await
@@ -232,7 +223,7 @@ impl Cluster {
 
     /// The shared connection to `host:port`, which is opened if necessary.
     pub async fn connect(&self, address: &str) -> Result<Connection, Error> {
-        self.pool.connect(address, Purpose::General, self.options()).await
+        self.pool.connect(address, Purpose::General, self.config()).await
     }
 
     /// Returns the APIs and features supported by any one reachable broker.
@@ -375,7 +366,7 @@ impl Cluster {
             role.moved(address).await;
         };
         let connection = tokio::select! {
-            opened = self.pool.connect(address, purpose, self.options()) => opened?,
+            opened = self.pool.connect(address, purpose, self.config()) => opened?,
             () = moved => return Err(Error::Broker(ErrorCode::NotCoordinator, None)),
         };
         Ok(connection.of_coordinator(role))
@@ -419,8 +410,7 @@ mod tests {
     /// the result and the number of connections that the bootstrap server has accepted.
     async fn reconnect(known: i32, rebootstraps: bool) -> (Result<Connection, Error>, usize) {
         let bootstrap = TestBroker::start();
-        let cluster =
-            Cluster::with_options(ClusterOptions { rebootstraps, ..bootstrap.cluster().options().clone() });
+        let cluster = Cluster::new(ClientConfig { rebootstraps, ..bootstrap.cluster().config().clone() });
         bootstrap.state().port = known;
         cluster.refresh(None).await.unwrap();
         bootstrap.state().disconnects = true;

@@ -3,13 +3,12 @@
 use std::time::Duration;
 
 use crate::cluster::TIMEOUT_MAX;
-use crate::keys::{SecurityProtocol, security_protocol};
+
 use crate::properties::{Properties, PropertyReader, resolved};
 use crate::random::SHARED;
-use crate::{Error, Partitioner, Security, librdkafka};
+use crate::{Error, Partitioner, Security};
 
-/// How a `Cluster` connects to brokers. The defaults are those of Kafka's Java client. Programs may list all
-/// fields, so this struct gets no new ones: `ClusterOptions` has the later settings.
+/// How a `Cluster` connects to brokers. The defaults are those of Kafka's Java client.
 ///
 /// ```
 /// let config = barnabas_client::ClientConfig { bootstrap_servers: vec!["broker:9092".into()], ..Default::default() };
@@ -22,6 +21,17 @@ pub struct ClientConfig {
     /// Whether the bootstrap servers are controllers (`bootstrap.controllers`). Requests then go to the
     /// active controller instead of a broker.
     pub of_controllers: bool,
+    /// `security.protocol`, `ssl.*` and `sasl.*`.
+    pub security: Security,
+    /// Whether the bootstrap servers are tried again when no known node answers: `metadata.recovery.strategy`.
+    pub rebootstraps: bool,
+    /// `client.rack`, for producers. Empty for none. A consumer has its own in `ConsumerConfig`.
+    pub client_rack: String,
+    /// `partitioner.rack.aware`: producers send records without a key to partitions whose leaders are in `client_rack`,
+    /// as long as there are any (KIP-1123).
+    pub partitioner_rack_aware: bool,
+    /// librdkafka's `partitioner`, for the producers whose `ProducerConfig` has none.
+    pub default_partitioner: Option<Partitioner>,
     /// `client.id`.
     pub client_id: String,
     /// `request.timeout.ms`.
@@ -48,6 +58,11 @@ impl Default for ClientConfig {
         ClientConfig {
             bootstrap_servers: vec!["localhost:9092".to_owned()],
             of_controllers: false,
+            security: Security::default(),
+            rebootstraps: true,
+            client_rack: String::new(),
+            partitioner_rack_aware: false,
+            default_partitioner: None,
             client_id: String::new(),
             request_timeout: Duration::from_secs(30),
             connect_timeout: Duration::from_secs(10),
@@ -60,105 +75,23 @@ impl Default for ClientConfig {
     }
 }
 
-/// All settings of a `Cluster`. Create the value with `from_properties` or from a `ClientConfig`, then change its fields.
-///
-/// ```
-/// let mut options = barnabas_client::ClusterOptions::from(barnabas_client::ClientConfig::default());
-/// options.rebootstraps = false;
-/// let cluster = barnabas_client::Cluster::with_options(options);
-/// ```
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ClusterOptions {
-    /// Addresses and timeouts.
-    pub config: ClientConfig,
-    /// `security.protocol`, `ssl.*` and `sasl.*`.
-    pub security: Security,
-    /// Whether the bootstrap servers are tried again when no known node answers: `metadata.recovery.strategy`.
-    pub rebootstraps: bool,
-    /// `client.rack`, for producers. Empty for none. A consumer has its own in `ConsumerConfig`.
-    pub client_rack: String,
-    /// `partitioner.rack.aware`: producers send records without a key to partitions whose leaders are in `client_rack`,
-    /// as long as there are any (KIP-1123).
-    pub partitioner_rack_aware: bool,
-    /// librdkafka's `partitioner`, for the producers that have none of their own. `None` is that of Kafka's Java client.
-    pub partitioner: Option<Partitioner>,
-}
-
 pub(crate) const RACK: &str = "client.rack";
 pub(crate) const RACK_AWARE: &str = "partitioner.rack.aware";
 
-impl From<ClientConfig> for ClusterOptions {
-    fn from(config: ClientConfig) -> ClusterOptions {
-        ClusterOptions {
-            config,
-            security: Security::default(),
-            rebootstraps: true,
-            client_rack: String::new(),
-            partitioner_rack_aware: false,
-            partitioner: None,
-        }
+/// Refuses `partitioner.rack.aware` without a rack, as Kafka's producer does.
+pub(crate) fn require_rack(is_rack_aware: bool, rack: &str) -> Result<(), Error> {
+    if is_rack_aware && rack.is_empty() {
+        return Err(Error::Config(format!(
+            "{RACK_AWARE}=true needs {RACK}. Set {RACK}, or remove {RACK_AWARE}."
+        )));
     }
-}
-
-impl ClusterOptions {
-    /// Reads the properties that have a field in this struct, and the key stores that they name. Ignores the others.
-    pub fn from_properties(properties: &Properties) -> Result<ClusterOptions, Error> {
-        let values = &*resolved(properties)?;
-        let mut options = ClusterOptions::from(ClientConfig::read(values)?);
-        let strategies = [("rebootstrap", true), ("none", false)];
-        PropertyReader(values).choice(
-            "metadata.recovery.strategy",
-            &strategies,
-            &mut options.rebootstraps,
-        )?;
-        options.security = Security::from_properties(properties)?;
-        options.read_rack(values)?;
-        // Only a producer refuses an unknown partitioner, and this cluster may have none.
-        match Partitioner::from_properties(values) {
-            Ok(partitioner) => options.partitioner = partitioner,
-            Err(error) => options
-                .security
-                .warnings
-                .push(format!("The configuration 'partitioner' has no effect. {error}")),
-        }
-        Ok(options)
-    }
-
-    /// Overrides the two settings of rack-aware partitioning, as far as the properties have them.
-    pub(crate) fn read_rack(&mut self, properties: &Properties) -> Result<(), Error> {
-        let reader = PropertyReader(properties);
-        reader.trimmed_text(RACK, &mut self.client_rack);
-        reader.flag(RACK_AWARE, &mut self.partitioner_rack_aware)
-    }
-
-    /// The rack whose leaders a producer prefers.
-    pub(crate) fn partitioner_rack(&self) -> Option<&str> {
-        (self.partitioner_rack_aware && !self.client_rack.is_empty()).then_some(self.client_rack.as_str())
-    }
+    Ok(())
 }
 
 impl ClientConfig {
-    /// Reads the properties that have a field in this struct. Refuses those of TLS and SASL, which
-    /// `Cluster::from_properties` and `ClusterOptions::from_properties` read.
-    pub fn from_properties(properties: &Properties) -> Result<ClientConfig, Error> {
-        let properties = &*resolved(properties)?;
-        match security_protocol(properties)? {
-            SecurityProtocol::PLAINTEXT => {
-                let config = ClientConfig::read(properties)?;
-                for warning in librdkafka::check_connections(properties, properties)? {
-                    (config.warn)(&warning);
-                }
-                Ok(config)
-            }
-            protocol => Err(Error::Config(format!(
-                "A ClientConfig cannot hold security.protocol={}. Call Cluster::from_properties or ClusterOptions::from_properties instead.",
-                protocol.name()
-            ))),
-        }
-    }
-
-    fn read(properties: &Properties) -> Result<ClientConfig, Error> {
+    /// Reads the properties that have a field in this struct, and the key stores that they name. Ignores the others.
+    pub fn from_properties(given: &Properties) -> Result<ClientConfig, Error> {
+        let properties = &*resolved(given)?;
         let mut config = ClientConfig::default();
         let reader = PropertyReader(properties);
         if let Some(servers) = properties.get("bootstrap.servers") {
@@ -174,7 +107,31 @@ impl ClientConfig {
         reader.duration("retry.backoff.ms", &mut config.retry_backoff)?;
         reader.duration("retry.backoff.max.ms", &mut config.retry_backoff_max)?;
         reader.duration("metadata.max.age.ms", &mut config.metadata_max_age)?;
+        let strategies = [("rebootstrap", true), ("none", false)];
+        reader.choice("metadata.recovery.strategy", &strategies, &mut config.rebootstraps)?;
+        config.security = Security::from_properties(given)?;
+        config.read_rack(properties)?;
+        // Only a producer refuses an unknown partitioner, and this cluster may have none.
+        match Partitioner::from_properties(properties) {
+            Ok(partitioner) => config.default_partitioner = partitioner,
+            Err(error) => config
+                .security
+                .warnings
+                .push(format!("The configuration 'partitioner' has no effect. {error}")),
+        }
         Ok(config)
+    }
+
+    /// Overrides the two settings of rack-aware partitioning, as far as the properties have them.
+    pub(crate) fn read_rack(&mut self, properties: &Properties) -> Result<(), Error> {
+        let reader = PropertyReader(properties);
+        reader.trimmed_text(RACK, &mut self.client_rack);
+        reader.flag(RACK_AWARE, &mut self.partitioner_rack_aware)
+    }
+
+    /// The rack whose leaders a producer prefers.
+    pub(crate) fn partitioner_rack(&self) -> Option<&str> {
+        self.partitioner_rack_aware.then_some(self.client_rack.as_str())
     }
 
     /// Returns the backoff before retry number `tries`, counted from 0. As in Kafka, it has a random jitter of up to

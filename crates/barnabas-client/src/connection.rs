@@ -24,7 +24,6 @@ use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
 use frames::AnyRequest;
-pub(crate) use opening::TLS_FAILURE;
 use opening::{Endpoint, Opened};
 use tasks::{Outgoing, PendingResponses, Reply, Shared, Tasks};
 
@@ -33,7 +32,7 @@ pub(crate) use crate::absent::encryption;
 use crate::boxed::{BoxFuture, SyncFuture};
 use crate::cluster::CoordinatorRole;
 use crate::throttle::Throttle;
-use crate::{ClientConfig, Error, Security};
+use crate::{ClientConfig, Error};
 
 /// When a response that the broker need not hold back counts as late.
 pub(crate) const LATE_AFTER: Duration = Duration::from_secs(1);
@@ -60,25 +59,16 @@ struct Inner {
 }
 
 impl Connection {
-    /// Connects without TLS and without a login, and asks the broker for its API versions. Must be called inside a
-    /// tokio runtime, which runs the connection's tasks.
+    /// Connects, with the TLS handshake and the login that `config` asks for, and asks the broker for its API versions. The
+    /// connection logs in again before its session expires (KIP-368). Must be called inside a tokio runtime, which runs
+    /// the connection's tasks.
     pub async fn open(address: &str, config: &ClientConfig) -> Result<Connection, Error> {
-        Connection::open_with(address, config, &Security::default()).await
-    }
-
-    /// Like `open`, with the TLS handshake and the login that `security` asks for. The connection logs in again before
-    /// its session expires (KIP-368).
-    pub async fn open_with(
-        address: &str,
-        config: &ClientConfig,
-        security: &Security,
-    ) -> Result<Connection, Error> {
-        let endpoint = Endpoint::new(address, config, security);
+        let endpoint = Endpoint::new(address, config);
         // The states of a TLS handshake are large. The box keeps them out of every future that may open a connection.
         let opened = Box::pin(endpoint.open()).await;
         let Opened { socket, versions, next_login } = opened
             .inspect_err(|error| tracing::debug!(target: "client", address, %error, "connection failed"))?;
-        tracing::debug!(target: "client", address, protocol = security.protocol().name(), "connection opened");
+        tracing::debug!(target: "client", address, protocol = config.security.protocol().name(), "connection opened");
         let shared = Arc::new(Shared {
             endpoint,
             versions,
@@ -208,7 +198,7 @@ impl Connection {
             response = response => response,
             () = moved => {
                 self.close();
-                Err(Error::Disconnected(format!("{}: no response, and the coordinator has moved", self.address())))
+                Err(Error::Disconnected(format!("{}: no response, and the coordinator has moved", self.address()).into()))
             }
         }
     }
@@ -346,7 +336,7 @@ fn common_version(versions: &ApiVersionsResponse, api_key: ApiKey) -> Result<i16
 }
 
 fn disconnected(address: &str) -> Error {
-    Error::Disconnected(format!("{address}: the connection is closed"))
+    Error::Disconnected(format!("{address}: the connection is closed").into())
 }
 
 fn timed_out(address: &str, time_limit: Duration) -> Error {

@@ -49,7 +49,7 @@ use tokio::time::{Instant, sleep, timeout};
 use types::TopicPartition;
 
 pub use assignor::{Assignments, Assignor, Member};
-pub use config::{ConsumerConfig, ConsumerOptions, GroupProtocol, IsolationLevel, OffsetReset};
+pub use config::{ConsumerConfig, GroupProtocol, IsolationLevel, OffsetReset};
 pub use fetched::LogEvents;
 pub use group_offsets::GroupOffsets;
 pub use offset_store::OffsetStore;
@@ -74,7 +74,7 @@ use subscription::Subscription;
 
 /// Reads records from partitions that are assigned either by the application or by a consumer group.
 ///
-/// Call `close` to shut the consumer down. It commits if auto-commit is enabled, and then leaves the group. Dropping
+/// Call `try_close` to shut the consumer down. It commits if auto-commit is enabled, and then leaves the group. Dropping
 /// the consumer also leaves the group but does not commit, so the records read since the last commit are redelivered to
 /// the partitions' next owner. If the runtime shuts down at the same time, the group only notices that the member is
 /// gone after `session.timeout.ms`.
@@ -95,8 +95,6 @@ use subscription::Subscription;
 pub struct Consumer {
     cluster: Cluster,
     config: ConsumerConfig,
-    group_protocol: GroupProtocol,
-    unpacked_bytes_max: usize,
     subscription: Subscription,
     /// Whether the subscription has changed since the last join started, so that another join must follow.
     subscription_is_new: bool,
@@ -159,33 +157,16 @@ const YIELD_INTERVAL: Duration = Duration::from_millis(10);
 const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(700);
 
 impl Consumer {
-    /// Creates a consumer of the classic group protocol. It connects at the first `poll` after `assign` or `subscribe`.
+    /// Creates a consumer. It connects at the first `poll` after `assign` or `subscribe`.
     pub fn new(cluster: Cluster, config: ConsumerConfig) -> Consumer {
-        Consumer::with_options(cluster, config.into())
-    }
-
-    /// Like `new`, from Kafka's consumer properties. Warnings about properties without effect go to
-    /// `ClientConfig::warn`.
-    pub fn from_properties(cluster: Cluster, properties: &Properties) -> Result<Consumer, Error> {
-        let options = ConsumerOptions::from_properties(properties)?;
-        check_properties(&[ClientKind::Consumer], properties)?
-            .iter()
-            .for_each(|text| (cluster.config().warn)(text));
-        Ok(Consumer::with_options(cluster, options))
-    }
-
-    /// Like `new`, with all settings.
-    pub fn with_options(cluster: Cluster, options: ConsumerOptions) -> Consumer {
         // Brokers hold fetches and joins back, and answer the requests of a connection in order.
         let cluster = cluster.with_own_pool();
-        let group = Group::of_consumer(&cluster, options.clone());
+        let group = Group::of_consumer(&cluster, config.clone());
         Consumer {
-            tracker: Tracker::new(&cluster, &options),
+            tracker: Tracker::new(&cluster, &config),
             fetcher: Fetcher::new(cluster.clone()),
             cluster,
-            config: options.config,
-            group_protocol: options.group_protocol,
-            unpacked_bytes_max: options.unpacked_bytes_max,
+            config,
             subscription: Subscription::None,
             subscription_is_new: false,
             positions: BTreeMap::new(),
@@ -218,6 +199,16 @@ impl Consumer {
         }
     }
 
+    /// Like `new`, from Kafka's consumer properties. Warnings about properties without effect go to
+    /// `ClientConfig::warn`.
+    pub fn from_properties(cluster: Cluster, properties: &Properties) -> Result<Consumer, Error> {
+        let config = ConsumerConfig::from_properties(properties)?;
+        for warning in check_properties(&[ClientKind::Consumer], properties)? {
+            (cluster.config().warn)(&warning);
+        }
+        Ok(Consumer::new(cluster, config))
+    }
+
     /// Reads these partitions. The consumer does not join a group for them. If it is a member, it leaves the group
     /// without a commit.
     pub fn assign(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
@@ -229,11 +220,10 @@ impl Consumer {
     /// Like `assign`, but partitions that stay keep their positions, also one that `seek_to_time` has not found yet.
     pub fn reassign(&mut self, partitions: impl IntoIterator<Item = TopicPartition>) {
         if let Some(runtime) = self.runtime.take() {
-            let options = self.options();
             // The next commit is not that of a member, so it must wait until the consumer has left.
             let leaving = self.leave("the consumer has assigned partitions itself");
             self.committing = leaving.map(|it| background::spawn_from(&runtime, &self.cluster, boxed(it)));
-            self.group = Group::of_consumer(&self.cluster, options);
+            self.group = Group::of_consumer(&self.cluster, self.config.clone());
             self.unsent_offsets = Arc::default();
             self.joined = false;
             self.assigned_as = None;
@@ -269,7 +259,7 @@ impl Consumer {
     /// match the whole name. If it is invalid, `poll` returns the error. This needs `group.protocol=consumer`.
     pub fn subscribe_regex(&mut self, regex: &str) -> Result<(), Error> {
         let refused = |text: &str| Err(Error::Config(text.to_owned()));
-        if self.group_protocol == GroupProtocol::Classic {
+        if self.config.group_protocol == GroupProtocol::Classic {
             return refused(
                 "subscribe_regex needs group.protocol=consumer. With the classic protocol, use subscribe_pattern.",
             );
@@ -296,7 +286,7 @@ impl Consumer {
             (Subscription::Assigned, _) => self.assign([]),
             _ => {}
         }
-        if self.group_protocol == GroupProtocol::Classic {
+        if self.config.group_protocol == GroupProtocol::Classic {
             group.request_rejoin();
         }
         self.subscription = subscription;
@@ -485,7 +475,7 @@ impl Consumer {
         // The buffers before this index belong to paused partitions.
         let mut index = 0;
         while out.len() < count_max
-            && (out.is_empty() || unpacked_bytes < self.unpacked_bytes_max)
+            && (out.is_empty() || unpacked_bytes < self.config.unpacked_bytes_max)
             && let Some(fetched) = self.fetcher.buffered.get_mut(index)
         {
             let position = self.positions.get_mut(&fetched.partition);
@@ -498,7 +488,7 @@ impl Consumer {
                 index += 1;
                 continue;
             }
-            fetched.batch_bytes_max = self.unpacked_bytes_max;
+            fetched.batch_bytes_max = self.config.unpacked_bytes_max;
             let earlier = out.len();
             let taken = fetched.take(count_max - earlier, &mut out);
             if let Ok(Some(bytes)) = taken {

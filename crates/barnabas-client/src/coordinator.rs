@@ -8,7 +8,8 @@ use protocol::{ApiRequest, ErrorCode, Str};
 use tokio::sync::Mutex;
 
 use crate::boxed::BoxFuture;
-use crate::{Cluster, Connection, CoordinatorKind, Error, retry};
+use crate::raw::{Connection, CoordinatorKind};
+use crate::{Cluster, Error, retry};
 
 /// Stop at version 5, because version 6 is for two-phase commit (KIP-939), which is not finished in Kafka.
 const INIT_PRODUCER_ID_VERSION_MAX: i16 = 5;

@@ -1,8 +1,10 @@
 //! Errors, grouped by what the caller can do about them.
 
-use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
+use std::fmt;
+use std::sync::Arc;
 
-use crate::connection::TLS_FAILURE;
+use protocol::{ApiKey, DecodeError, EncodeError, ErrorCode};
+use types::TopicPartition;
 
 /// Why a call has failed. `is_retriable` says whether another attempt may succeed.
 ///
@@ -16,14 +18,17 @@ use crate::connection::TLS_FAILURE;
 /// # Ok(()) }
 /// ```
 #[derive(Clone, Debug, thiserror::Error)]
+#[non_exhaustive]
 pub enum Error {
-    /// The configuration is invalid, or does not suit the listener: the security protocols differ, or one side does
-    /// not trust the other's certificate.
+    /// The configuration is invalid, or the listener requires TLS or authentication that it lacks.
     #[error("{0}")]
     Config(String),
+    /// The TLS handshake was refused: one side does not trust the other's certificate, or the listener has no TLS.
+    #[error(transparent)]
+    Tls(Reason),
     /// No broker could be reached, or a connection was closed. The request may have been executed.
-    #[error("{0}")]
-    Disconnected(String),
+    #[error(transparent)]
+    Disconnected(Reason),
     /// No response in time. The request may have been executed.
     #[error("{0}")]
     TimedOut(String),
@@ -33,12 +38,61 @@ pub enum Error {
     /// The broker answered with an error. A failed login has the code `SaslAuthenticationFailed`.
     #[error("{}", message(.0, .1))]
     Broker(ErrorCode, Option<String>),
+    /// These partitions have no committed offset, and `auto.offset.reset` is `none`.
+    #[error("Undefined offset with no reset policy for partitions: [{}]", list(.0))]
+    NoOffset(Vec<TopicPartition>),
     /// Bytes that violate the protocol.
     #[error("malformed message: {0}")]
     Malformed(String),
     /// The request cannot be encoded in the version that both sides support.
     #[error("{0}")]
     Unwritable(String),
+}
+
+/// A complete message, and the error of the network, TLS or SASL behind it, which `std::error::Error::source` returns.
+///
+/// ```
+/// fn io_kind(error: &barnabas_client::Error) -> Option<std::io::ErrorKind> {
+///     Some(std::error::Error::source(error)?.downcast_ref::<std::io::Error>()?.kind())
+/// }
+/// ```
+#[derive(Clone, Debug)]
+pub struct Reason {
+    text: String,
+    source: Option<Arc<dyn std::error::Error + Send + Sync>>,
+}
+
+impl Reason {
+    pub(crate) fn new(text: String, source: impl std::error::Error + Send + Sync + 'static) -> Reason {
+        Reason { text, source: Some(Arc::new(source)) }
+    }
+
+    /// The same source under another message.
+    pub(crate) fn with_text(self, text: String) -> Reason {
+        Reason { text, ..self }
+    }
+}
+
+impl<T: Into<String>> From<T> for Reason {
+    fn from(text: T) -> Reason {
+        Reason { text: text.into(), source: None }
+    }
+}
+
+impl fmt::Display for Reason {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.text)
+    }
+}
+
+impl std::error::Error for Reason {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        Some(self.source.as_deref()?)
+    }
+}
+
+fn list(partitions: &[TopicPartition]) -> String {
+    partitions.iter().map(TopicPartition::to_string).collect::<Vec<_>>().join(", ")
 }
 
 fn message(code: &ErrorCode, text: &Option<String>) -> String {
@@ -63,17 +117,13 @@ impl Error {
         }
     }
 
-    /// Whether the TLS handshake was refused, by the client or by the broker.
-    pub fn is_tls_failure(&self) -> bool {
-        matches!(self, Error::Config(text) if text.starts_with(TLS_FAILURE))
-    }
-
     /// Whether the client cannot get a usable connection until its configuration or the broker's changes.
     pub(crate) fn prevents_connecting(&self) -> bool {
         use ErrorCode::{IllegalSaslState, SaslAuthenticationFailed, UnsupportedSaslMechanism};
         matches!(
             self,
             Error::Config(_)
+                | Error::Tls(_)
                 | Error::Broker(SaslAuthenticationFailed | UnsupportedSaslMechanism | IllegalSaslState, _)
         )
     }

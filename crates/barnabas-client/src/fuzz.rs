@@ -12,8 +12,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
 use types::TopicPartition;
 
+use crate::ClientConfig;
 use crate::consumer::fuzzed::{Assignor, Claim, Fetched, Member, assigned, assignment, claim, subscription};
-use crate::{ClientConfig, Connection};
+use crate::raw::Connection;
 use testkit::fuzzing::{each_seed, mutate, peak_of, pick, random_bytes};
 
 fn batch(codec: Codec) -> Vec<u8> {

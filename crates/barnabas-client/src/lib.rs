@@ -3,6 +3,7 @@
 //! A [`Cluster`] holds the connections. A [`Producer`] writes records through it, a [`Consumer`] reads them, and an
 //! [`Admin`] manages topics. A [`TransactionalProducer`] writes records and offsets atomically.
 //! A [`ShareConsumer`] takes records from a queue, and [`DeadLetters`] has those that its group has given up.
+//! The module [`raw`] has the low-level parts.
 //!
 //! ```no_run
 #![doc = include_str!("../examples/produce.rs")]
@@ -22,7 +23,6 @@ mod connection;
 mod consumer;
 mod coordinator;
 mod dead_letters;
-mod duration;
 mod error;
 #[cfg(test)]
 mod fuzz;
@@ -33,6 +33,7 @@ mod metrics;
 mod producer;
 mod properties;
 mod random;
+pub mod raw;
 mod record;
 mod retry;
 mod security;
@@ -52,17 +53,14 @@ pub use admin::{
 };
 #[doc(hidden)]
 pub use boxed::boxed;
-pub use cluster::{Cluster, CoordinatorKind};
-pub use config::{ClientConfig, ClusterOptions};
-pub use connection::Connection;
+pub use cluster::Cluster;
+pub use config::ClientConfig;
 pub use consumer::{
-    Assignments, Assignor, Committed, Consumer, ConsumerConfig, ConsumerOptions, EARLIEST, GroupMetadata,
-    GroupOffsets, GroupProtocol, IsolationLevel, LATEST, Listed, ListedOffset, LogEvents, Member,
-    OffsetReset, OffsetStore, PartitionReader, Pattern, PositionReset, Rebalance, RecordStream, list_offsets,
+    Assignor, Committed, Consumer, ConsumerConfig, EARLIEST, GroupMetadata, GroupProtocol, IsolationLevel,
+    LATEST, Listed, ListedOffset, OffsetReset, OffsetStore, Pattern, Rebalance, RecordStream, list_offsets,
 };
 pub use dead_letters::{DeadLetter, DeadLetters, LetterFilter, LetterId, LetterPage, Original, Resent};
-pub use duration::iso_duration;
-pub use error::Error;
+pub use error::{Error, Reason};
 #[doc(hidden)]
 pub use keys::check_as_in_java;
 pub use keys::{ClientKind, check_properties, property_names};
@@ -75,9 +73,9 @@ pub use librdkafka::{
 pub use metadata::{Broker, Metadata, PartitionMetadata, TopicMetadata};
 pub use metrics::{ConsumerMetrics, ProducerMetrics, Timing};
 pub use producer::{
-    AbortableError, Acks, BatchCompletion, BatchOutcome, Completion, Delivery, FatalError, Partitioner,
-    Partitioning, Producer, ProducerBatch, ProducerConfig, Transaction, TransactionError,
-    TransactionalConfig, TransactionalProducer, murmur2, partition_of_key,
+    AbortableError, Acks, Completion, Delivery, FatalError, Partitioner, Partitioning, Producer,
+    ProducerConfig, Transaction, TransactionError, TransactionalConfig, TransactionalProducer, murmur2,
+    partition_of_key,
 };
 pub use properties::{Properties, parse_properties, resolve_properties};
 pub use record::{ConsumerRecord, Header, ProducerRecord, RecordMetadata};

@@ -41,7 +41,7 @@ pub use transactional::{
 };
 pub use whole_batch::{BatchCompletion, BatchOutcome, ProducerBatch};
 
-use crate::config::{RACK, RACK_AWARE};
+use crate::config::{RACK, RACK_AWARE, require_rack};
 use crate::metrics::Meter;
 use crate::properties::resolved;
 use crate::random::Random;
@@ -51,12 +51,12 @@ use crate::{
 
 /// Sends records. Clones are handles to the same producer.
 ///
-/// Every record that `send` accepts is either sent or reported as failed through its `Delivery`, even if `close` is
+/// Every record that `send` accepts is either sent or reported as failed through its `Delivery`, even if `try_close` is
 /// never called. When the last clone is dropped, a background task starts sending the remaining records immediately,
 /// for up to `delivery.timeout.ms`. If the runtime is dropped before that task finishes, as happens at the end of
 /// `main`, dropping the runtime blocks until the records are sent, with the same time limit. Dropping a producer whose
 /// runtime has already shut down blocks in the same way. Records are lost if the process ends first (through `exit`, a
-/// signal or `Runtime::shutdown_background`), so call `close` or `flush` beforehand. With `acks=0`, a record counts as
+/// signal or `Runtime::shutdown_background`), so call `try_close` or `try_flush` first. With `acks=0`, a record counts as
 /// sent once it has been handed to the operating system.
 ///
 /// ```
@@ -84,7 +84,6 @@ impl Clone for Producer {
 struct Inner {
     cluster: Cluster,
     config: ProducerConfig,
-    partitioner: Option<Partitioner>,
     state: Mutex<Accumulator>,
     nodes: Mutex<BTreeMap<NodeId, Node>>,
     /// Free bytes of `buffer.memory`.
@@ -112,31 +111,28 @@ impl std::fmt::Debug for Producer {
 impl Producer {
     /// Must be called inside a tokio runtime, which runs the sending task. If that runtime ends, the next call to `send`
     /// or `flush` moves the task to the caller's runtime.
-    pub fn new(cluster: Cluster, config: ProducerConfig) -> Producer {
-        Producer::start(cluster, config, None)
-    }
-
-    /// Like `new`, with one of librdkafka's partitioners or with your own.
-    pub fn with_partitioner(cluster: Cluster, config: ProducerConfig, partitioner: Partitioner) -> Producer {
-        Producer::start(cluster, config, Some(partitioner))
-    }
-
-    fn start(cluster: Cluster, config: ProducerConfig, partitioner: Option<Partitioner>) -> Producer {
-        warn_of_unused_rack(&cluster, &config);
-        let mut partitioner = partitioner.or_else(|| cluster.options().partitioner.clone());
+    pub fn new(cluster: Cluster, mut config: ProducerConfig) -> Producer {
+        let client = cluster.config();
+        if client.partitioner_rack_aware && config.partitioning != Partitioning::Default {
+            (client.warn)(&format!("The configuration '{RACK_AWARE}' has no effect with partitioner.class."));
+        }
+        config.partitioner = config.partitioner.or_else(|| client.default_partitioner.clone());
         if (config.ignore_keys || config.partitioning != Partitioning::Default)
-            && partitioner.take().is_some()
+            && config.partitioner.take().is_some()
         {
-            (cluster.config().warn)(
+            (client.warn)(
                 "The configuration 'partitioner' has no effect with partitioner.class or partitioner.ignore.keys.",
             );
         }
         let free = config.buffer_bytes_max.min(Semaphore::MAX_PERMITS);
-        let mut inner = Inner::new(cluster, config.workable(), free);
-        inner.partitioner = partitioner;
-        let inner = Arc::new(inner);
+        let inner = Arc::new(Inner::new(cluster, config.workable(), free));
         inner.keep_sending();
         Producer::with_handle(Arc::new(Handle(inner)))
+    }
+
+    /// Like `new`, with this `ProducerConfig::partitioner`.
+    pub fn with_partitioner(cluster: Cluster, config: ProducerConfig, partitioner: Partitioner) -> Producer {
+        Producer::new(cluster, ProducerConfig { partitioner: Some(partitioner), ..config })
     }
 
     fn with_handle(handle: Arc<Handle>) -> Producer {
@@ -147,20 +143,21 @@ impl Producer {
     /// Like `new`, from Kafka's producer properties. Warnings about properties without effect go to
     /// `ClientConfig::warn`.
     pub fn from_properties(mut cluster: Cluster, properties: &Properties) -> Result<Producer, Error> {
-        let config = ProducerConfig::from_properties(properties)?;
-        check_properties(&[ClientKind::Producer], properties)?
-            .iter()
-            .for_each(|text| (cluster.config().warn)(text));
-        let mut options = cluster.options().clone();
-        let properties = resolved(properties)?;
-        options.read_rack(&properties)?;
-        // The other producers of this cluster keep their rack.
-        if options.partitioner_rack_aware != cluster.options().partitioner_rack_aware
-            || options.partitioner_rack() != cluster.options().partitioner_rack()
-        {
-            cluster = Cluster::with_options(options);
+        // The properties may ask for the rack that the cluster already has.
+        let mut with_rack = properties.clone();
+        with_rack.entry(RACK.to_owned()).or_insert_with(|| cluster.config().client_rack.clone());
+        let config = ProducerConfig::from_properties(&with_rack)?;
+        for warning in check_properties(&[ClientKind::Producer], properties)? {
+            (cluster.config().warn)(&warning);
         }
-        Ok(Producer::start(cluster, config, Partitioner::from_properties(&properties)?))
+        let mut client = cluster.config().clone();
+        client.read_rack(&*resolved(properties)?)?;
+        require_rack(client.partitioner_rack_aware, &client.client_rack)?;
+        // The other producers of this cluster keep their rack.
+        if client.partitioner_rack() != cluster.config().partitioner_rack() {
+            cluster = Cluster::new(client);
+        }
+        Ok(Producer::new(cluster, config))
     }
 
     fn inner(&self) -> &Arc<Inner> {
@@ -189,7 +186,7 @@ impl Producer {
             Some(topic) => topic,
             None => inner.find_topic(&record.topic, deadline()).await?,
         };
-        if let (None, Some(partitioner)) = (record.partition, &inner.partitioner) {
+        if let (None, Some(partitioner)) = (record.partition, &inner.config.partitioner) {
             record.partition = partitioner.partition(&record, &topic)?;
         }
         let headers: Vec<records::RecordHeader<'_>> = record
@@ -275,7 +272,6 @@ impl Inner {
         Inner {
             cluster,
             config,
-            partitioner: None,
             state: Mutex::default(),
             nodes: Mutex::default(),
             memory: Semaphore::new(free),
@@ -414,7 +410,7 @@ impl Inner {
         let partitions = topic.partitions.len() as i32;
         let by_key = self.config.partitioning == Partitioning::Default
             && !self.config.ignore_keys
-            && self.partitioner.is_none();
+            && self.config.partitioner.is_none();
         if let Some(key) = record.key.as_ref().filter(|_| by_key) {
             return partition_of_key(key, partitions);
         }
@@ -442,20 +438,6 @@ impl Inner {
             Partitioning::RoundRobin => sticky.round_robin(&available),
             Partitioning::Default => sticky.next(&available, self.config.batch_bytes, size, &self.random),
         }
-    }
-}
-
-/// Kafka refuses `partitioner.rack.aware` without a rack. Release 0.3.0 accepted such properties, so this client warns.
-fn warn_of_unused_rack(cluster: &Cluster, config: &ProducerConfig) {
-    let options = cluster.options();
-    if !options.partitioner_rack_aware {
-        return;
-    }
-    let warn = options.config.warn;
-    if options.client_rack.is_empty() {
-        warn(&format!("The configuration '{RACK_AWARE}' has no effect without {RACK}."));
-    } else if config.partitioning != Partitioning::Default {
-        warn(&format!("The configuration '{RACK_AWARE}' has no effect with partitioner.class."));
     }
 }
 

@@ -16,9 +16,9 @@ use crate::{Error, Properties, librdkafka, resolve_properties};
 /// ```
 /// # async fn example(cluster: barnabas_client::Cluster, password: &str) -> Result<(), barnabas_client::Error> {
 /// // The same listener and certificates, as another user.
-/// let mut options = cluster.options().clone();
-/// options.security = options.security.with_password("SCRAM-SHA-512", "alice", password)?;
-/// let as_alice = barnabas_client::Cluster::with_options(options);
+/// let mut config = cluster.config().clone();
+/// config.security = config.security.with_password("SCRAM-SHA-512", "alice", password)?;
+/// let as_alice = barnabas_client::Cluster::new(config);
 /// # Ok(()) }
 /// ```
 #[derive(Clone, Default)]

@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use client::{
-    Admin, ClientConfig, Cluster, Committed, Consumer, ConsumerConfig, ConsumerOptions, ConsumerRecord,
-    GroupProtocol, LATEST, OffsetReset, Producer, ProducerConfig, ProducerRecord, Rebalance, RecordMetadata,
-    TopicPartition,
+    Admin, ClientConfig, Cluster, Committed, Consumer, ConsumerConfig, ConsumerRecord, GroupProtocol, LATEST,
+    OffsetReset, Producer, ProducerConfig, ProducerRecord, Rebalance, RecordMetadata, TopicPartition,
 };
 use tokio::time::{MissedTickBehavior, interval, sleep};
 
@@ -147,16 +146,16 @@ async fn read(cluster: Cluster, partitions: &[TopicPartition], input: &Input) ->
 
 /// Runs two members, which share the `Cluster`.
 async fn join(cluster: Cluster, group: &str, topic: &str, protocol: GroupProtocol, input: &Input) -> Outcome {
-    let mut options = ConsumerOptions::from(ConsumerConfig {
+    let options = ConsumerConfig {
+        group_protocol: protocol,
         group_id: Some(group.to_owned()),
         auto_commit: false,
         offset_reset: OffsetReset::Earliest,
         session_timeout: Duration::from_secs(10),
         heartbeat_interval: Duration::from_secs(1),
         ..Default::default()
-    });
-    options.group_protocol = protocol;
-    let run = |name| member(Consumer::with_options(cluster.clone(), options.clone()), name, topic, input);
+    };
+    let run = |name| member(Consumer::new(cluster.clone(), options.clone()), name, topic, input);
     tokio::try_join!(run("0"), run("1")).map(drop)
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use client::{Cluster, ClusterOptions};
+use client::{ClientConfig, Cluster};
 use mirror::{Plan, ReportLine};
 use server::services::{MirrorGauges, MirrorStatus, NodeHandle};
 use tokio::sync::watch;
@@ -49,10 +49,10 @@ pub fn serve_for_node(node: &Arc<NodeHandle>, parent: &Arc<Parent>) -> Result<wa
 async fn run(node: &NodeHandle, parent: &Parent, plans: watch::Receiver<Plan>) -> Result<()> {
     loop {
         let login = node.own_login()?;
-        let mut options = ClusterOptions::from_properties(&login)?;
-        options.config.client_id = mirror::CLIENT_ID.to_owned();
+        let mut options = ClientConfig::from_properties(&login)?;
+        options.client_id = mirror::CLIENT_ID.to_owned();
         // The mirrors report what lasts.
-        options.config.warn = |_| ();
+        options.warn = |_| ();
         // The dynamic configs may replace the node's keys or its password.
         let new_login = async {
             while node.own_login().is_ok_and(|current| current == login) {
@@ -61,7 +61,7 @@ async fn run(node: &NodeHandle, parent: &Parent, plans: watch::Receiver<Plan>) -
         };
         let report = |lines| parent.report_mirrors(lines);
         tokio::select! {
-            () = mirror::serve(plans.clone(), Cluster::with_options(options), report) => return Ok(()),
+            () = mirror::serve(plans.clone(), Cluster::new(options), report) => return Ok(()),
             () = new_login => {}
         }
     }

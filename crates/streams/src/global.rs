@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::task::Waker;
 
-use client::{Cluster, EARLIEST, ErrorCode, LATEST, PartitionReader, TopicPartition};
+use client::raw::PartitionReader;
+use client::{Cluster, EARLIEST, ErrorCode, LATEST, TopicPartition};
 use streams_topology::{Input, Task};
 
 use crate::instance::Shared;
@@ -25,8 +26,8 @@ struct Global {
 pub async fn run(shared: &Arc<Shared>, control: &Control) -> Result<(), RunError> {
     let settings = &shared.settings;
     let mut options = settings.global.cluster.clone();
-    options.config.client_id = format!("{}-global-consumer", shared.client_id);
-    let cluster = Cluster::with_options(options);
+    options.client_id = format!("{}-global-consumer", shared.client_id);
+    let cluster = Cluster::new(options);
     let mut reader = PartitionReader::new(&cluster, settings.global.config.clone());
     let (mut globals, signal) = (Vec::new(), &control.link.thread);
     let is_stopped = || control.must_stop.load(Ordering::Acquire);

@@ -6,9 +6,8 @@ use std::time::Duration;
 use backoff::Backoff;
 use client::messages::MetadataResponse;
 use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
-use client::{
-    Admin, Cluster, Error, ErrorCode, GroupOffsets, IsolationLevel, LATEST, Str, TopicPartition, Uuid,
-};
+use client::raw::GroupOffsets;
+use client::{Admin, Cluster, Error, ErrorCode, IsolationLevel, LATEST, Str, TopicPartition, Uuid};
 use tokio::time::{Instant, sleep};
 
 use crate::RunError;

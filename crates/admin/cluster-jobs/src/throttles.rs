@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::messages::IncrementalAlterConfigsRequest;
 use client::messages::incremental_alter_configs_request::{AlterConfigsResource, AlterableConfig};
-use client::{Admin, Connection, Error, NodeId, Str};
+use client::raw::Connection;
+use client::{Admin, Error, NodeId, Str};
 
 pub const RATES: [&str; 2] = ["leader.replication.throttled.rate", "follower.replication.throttled.rate"];
 pub const REPLICAS: [&str; 2] =

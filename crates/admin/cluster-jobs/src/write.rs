@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use balancer::state::{Change, Key, State, alter_request};
 use client::messages::IncrementalAlterConfigsRequest;
-use client::{Cluster, Connection, ErrorCode};
+use client::raw::Connection;
+use client::{Cluster, ErrorCode};
 use tokio::time::{Instant, sleep};
 
 use crate::{Error, Job, Preview, Snapshot, read};

@@ -3,7 +3,8 @@
 use std::ops::RangeInclusive;
 
 use client::messages::{DescribeClusterRequest, MetadataRequest};
-use client::{AclOperation, ApiKey, Cluster, Connection, Error};
+use client::raw::Connection;
+use client::{AclOperation, ApiKey, Cluster, Error};
 
 use crate::{allows, ask_any};
 

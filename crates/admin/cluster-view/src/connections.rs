@@ -115,9 +115,9 @@ pub async fn first_to_answer(cluster: &Cluster) -> Result<Cluster, Error> {
 
 /// A client with connections of its own that begins with this broker.
 pub(crate) fn through(cluster: &Cluster, address: String) -> Cluster {
-    let mut options = cluster.options().clone();
-    options.config.bootstrap_servers = vec![address];
-    Cluster::with_options(options)
+    let mut options = cluster.config().clone();
+    options.bootstrap_servers = vec![address];
+    Cluster::new(options)
 }
 
 /// The error of a caller that has waited too long for `first_to_answer`.

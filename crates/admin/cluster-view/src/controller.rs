@@ -10,7 +10,8 @@ use client::messages::{
     DescribeQuorumRequest, DescribeQuorumResponse, ListPartitionReassignmentsRequest,
     ListPartitionReassignmentsResponse,
 };
-use client::{ApiRequest, Cluster, Connection, Error, ErrorCode, NodeId, Str};
+use client::raw::Connection;
+use client::{ApiRequest, Cluster, Error, ErrorCode, NodeId, Str};
 
 use crate::connections::{Connections, through};
 use crate::requests::call;

@@ -6,7 +6,8 @@ use client::messages::{
     ConsumerGroupDescribeRequest, DescribeGroupsRequest, ListGroupsRequest, ShareGroupDescribeRequest,
     StreamsGroupDescribeRequest, streams_group_describe_response as streams,
 };
-use client::{Cluster, CoordinatorKind, Error, ErrorCode, Str};
+use client::raw::CoordinatorKind;
+use client::{Cluster, Error, ErrorCode, Str};
 use futures_util::future::join_all;
 use protocol::data::ConsumerProtocolAssignment;
 use protocol::{Message, Reader};

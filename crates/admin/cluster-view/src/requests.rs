@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use client::{ApiRequest, Cluster, Connection, Error, ErrorCode, NodeId};
+use client::raw::Connection;
+use client::{ApiRequest, Cluster, Error, ErrorCode, NodeId};
 use tokio::time::{Instant, sleep, timeout};
 
 /// The most partitions in one request. A broker answers such a request in about a millisecond.

@@ -96,8 +96,8 @@ pub fn java_text(error: &Error) -> String {
         Error::Broker(code, _) => exception(*code),
         Error::TimedOut(_) | Error::Disconnected(_) => exception(ErrorCode::RequestTimedOut),
         Error::Unsupported(_) | Error::Unwritable(_) => exception(ErrorCode::UnsupportedVersion),
-        Error::Config(_) if error.is_tls_failure() => crate::java::SSL_EXCEPTION.to_owned(),
-        Error::Config(_) | Error::Malformed(_) => "org.apache.kafka.common.KafkaException".to_owned(),
+        Error::Tls(_) => crate::java::SSL_EXCEPTION.to_owned(),
+        _ => "org.apache.kafka.common.KafkaException".to_owned(),
     };
     match error {
         Error::Unsupported(protocol::ApiKey::Metadata) => {

@@ -6,7 +6,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::{Mutex, PoisonError};
 
-use client::{ClientKind, Cluster, ClusterOptions, ConsumerOptions, Properties, ShareConsumer};
+use client::{ClientConfig, ClientKind, Cluster, ConsumerConfig, Properties, ShareConsumer};
 
 use crate::options::Parsed;
 use crate::{ToolExit, http_port, profiles};
@@ -277,38 +277,38 @@ pub fn cluster(parsed: &Parsed) -> Result<Cluster, ToolExit> {
 
 /// A client that prints warnings about its certificates, and no others: administrative tools report their own retries.
 pub fn admin_cluster(properties: &Properties) -> Result<Cluster, client::Error> {
-    let mut options = logging_cluster(properties)?.options().clone();
-    options.config.warn = |_| http_port::note_retry();
+    let mut options = logging_cluster(properties)?.config().clone();
+    options.warn = |_| http_port::note_retry();
     Ok(with_admin_id(options))
 }
 
 /// With this client id, a command gets through to a node that refuses clients.
-fn with_admin_id(mut options: ClusterOptions) -> Cluster {
-    if options.config.client_id.is_empty() {
-        client::protocol::extensions::client_ids::ADMIN.clone_into(&mut options.config.client_id);
+fn with_admin_id(mut options: ClientConfig) -> Cluster {
+    if options.client_id.is_empty() {
+        client::protocol::extensions::client_ids::ADMIN.clone_into(&mut options.client_id);
     }
-    Cluster::with_options(options)
+    Cluster::new(options)
 }
 
 /// A client that prints no warnings.
 pub(crate) fn silent_cluster(properties: &Properties) -> Result<Cluster, client::Error> {
-    let mut options = ClusterOptions::from_properties(properties)?;
-    options.config.warn = |_| ();
+    let mut options = ClientConfig::from_properties(properties)?;
+    options.warn = |_| ();
     Ok(with_admin_id(options))
 }
 
 /// A client that logs every retry as a warning on stderr.
 pub fn logging_cluster(properties: &Properties) -> Result<Cluster, client::Error> {
-    let mut options = ClusterOptions::from_properties(properties)?;
+    let mut options = ClientConfig::from_properties(properties)?;
     crate::own_command::note_client(properties);
-    options.config.warn = |text| {
+    options.warn = |text| {
         http_port::note_retry();
         crate::java::warn(text);
     };
     if properties.get("security.protocol").is_none_or(|name| name.to_uppercase().contains("PLAINTEXT")) {
-        http_port::watch(&options.config.bootstrap_servers);
+        http_port::watch(&options.bootstrap_servers);
     }
-    Ok(Cluster::with_options(options))
+    Ok(Cluster::new(options))
 }
 
 /// A share consumer of one topic that logs its warnings on stderr.
@@ -341,11 +341,11 @@ pub async fn close_consumer(consumer: client::Consumer) {
 }
 
 /// The options of a tool's consumer. No tool marks records as done, so it must store its offsets itself.
-pub fn consumer_options(properties: &Properties) -> Result<ConsumerOptions, client::Error> {
-    let mut options = ConsumerOptions::from_properties(properties)?;
+pub fn consumer_options(properties: &Properties) -> Result<ConsumerConfig, client::Error> {
+    let mut options = ConsumerConfig::from_properties(properties)?;
     // Kafka's tools keep Kafka's default.
     if !properties.contains_key("isolation.level") {
-        options.config.isolation_level = client::IsolationLevel::ReadUncommitted;
+        options.isolation_level = client::IsolationLevel::ReadUncommitted;
     }
     if !options.auto_offset_store {
         options.auto_offset_store = true;

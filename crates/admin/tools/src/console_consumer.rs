@@ -9,7 +9,7 @@ use std::io::{BufWriter, Write};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{Cluster, Consumer, ConsumerOptions, ConsumerRecord, Error, Pattern};
+use client::{Cluster, Consumer, ConsumerConfig, ConsumerRecord, Error, Pattern};
 use types::TopicPartition;
 
 use crate::interrupted::interrupted;
@@ -40,8 +40,8 @@ fn unknown_error(exception: &str) -> ToolExit {
     ToolExit::Code(1)
 }
 
-async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) -> Result<(), ToolExit> {
-    let mut consumer = Consumer::with_options(cluster.clone(), config);
+async fn consume(cluster: Cluster, config: ConsumerConfig, settings: Settings) -> Result<(), ToolExit> {
+    let mut consumer = Consumer::new(cluster.clone(), config);
     assign_or_subscribe(&mut consumer, &settings)?;
     let (mut written, mut interruption) = (0, None);
     let outcome = tokio::select! {

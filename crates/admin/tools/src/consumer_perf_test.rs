@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
-use client::{ClientKind, Cluster, Consumer, ConsumerOptions, Error, Pattern, Properties, Rebalance};
+use client::{ClientKind, Cluster, Consumer, ConsumerConfig, Error, Pattern, Properties, Rebalance};
 use tokio::time::Instant;
 
 use crate::options::{self, CommandLine, OptionDefinition, Parsed, flag, integer, long, text};
@@ -225,8 +225,8 @@ pub fn mebibytes(bytes: u64) -> f64 {
     bytes as f64 / (1024.0 * 1024.0)
 }
 
-async fn consume(cluster: Cluster, config: ConsumerOptions, settings: Settings) -> Result<(), ToolExit> {
-    let mut consumer = Consumer::with_options(cluster, config);
+async fn consume(cluster: Cluster, config: ConsumerConfig, settings: Settings) -> Result<(), ToolExit> {
+    let mut consumer = Consumer::new(cluster, config);
     let subscribed = match (&settings.topic, &settings.include) {
         (Some(topic), _) => consumer.subscribe(vec![topic.clone()]),
         (None, pattern) => {

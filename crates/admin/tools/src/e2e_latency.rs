@@ -112,7 +112,7 @@ fn run(parsed: &Parsed) -> Result<(), ToolExit> {
         // produce request.
         let producer = Producer::new(cluster.with_own_connections(), writing);
         create_missing_topic(&cluster, &settings.topic).await.map_err(failed)?;
-        measure(producer, Consumer::with_options(cluster.clone(), reading), &cluster, &settings).await
+        measure(producer, Consumer::new(cluster.clone(), reading), &cluster, &settings).await
     })
 }
 

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::pin::Pin;
 use std::time::Duration;
 
-use client::{Cluster, Connection, Error};
+use client::raw::Connection;
+use client::{Cluster, Error};
 use cluster_jobs::clients::OFFLINE;
 use cluster_jobs::permissions::Resource;
 use cluster_view::brokers::Brokers;
@@ -78,7 +79,7 @@ impl EveryBroker {
         for (id, task) in tasks {
             outcomes.insert(id, task.await.expect("a panic ends the process"));
         }
-        outcomes.extend(self.offline.iter().map(|id| (*id, Err(Error::Disconnected(OFFLINE.to_owned())))));
+        outcomes.extend(self.offline.iter().map(|id| (*id, Err(Error::Disconnected(OFFLINE.into())))));
         outcomes
     }
 }

@@ -44,12 +44,10 @@ pub fn class(error: &Error) -> String {
         Error::TimedOut(_) => "org.apache.kafka.common.errors.TimeoutException".to_owned(),
         Error::Disconnected(_) => "org.apache.kafka.common.errors.DisconnectException".to_owned(),
         Error::Unsupported(_) => "org.apache.kafka.common.errors.UnsupportedVersionException".to_owned(),
-        Error::Config(text) if text.starts_with("Undefined offset") => {
-            "org.apache.kafka.clients.consumer.NoOffsetForPartitionException".to_owned()
-        }
-        Error::Config(_) if error.is_tls_failure() => SSL_EXCEPTION.to_owned(),
+        Error::NoOffset(_) => "org.apache.kafka.clients.consumer.NoOffsetForPartitionException".to_owned(),
+        Error::Tls(_) => SSL_EXCEPTION.to_owned(),
         Error::Config(_) => "org.apache.kafka.common.config.ConfigException".to_owned(),
-        Error::Malformed(_) | Error::Unwritable(_) => "org.apache.kafka.common.KafkaException".to_owned(),
+        _ => "org.apache.kafka.common.KafkaException".to_owned(),
     }
 }
 

@@ -394,7 +394,7 @@ async fn send_all(properties: &Properties, payloads: Payloads, settings: Setting
         // The tool has already printed the warnings about the producer's properties, so do not repeat them.
         config.warnings.clear();
         let mut producer =
-            TransactionalProducer::init(cluster.options().clone(), config).await.map_err(|error| error.0)?;
+            TransactionalProducer::init(cluster.config().clone(), config).await.map_err(|error| error.0)?;
         let mut load = Load::start(payloads, settings);
         let outcome = transactions::send_all(&mut producer, &mut load, duration).await;
         load.metrics = producer.metrics();

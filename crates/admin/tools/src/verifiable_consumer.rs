@@ -120,7 +120,7 @@ fn run(arguments: &Arguments) -> Result<(), ToolExit> {
         verbose: arguments.has("--verbose"),
         auto_commit,
     };
-    connecting::block_on(async move { consume(Consumer::with_options(cluster, config), settings).await })
+    connecting::block_on(async move { consume(Consumer::new(cluster, config), settings).await })
 }
 
 async fn consume(mut consumer: Consumer, settings: Settings) -> Result<(), ToolExit> {

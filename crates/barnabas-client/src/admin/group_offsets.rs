@@ -11,7 +11,8 @@ use types::TopicPartition;
 
 use super::attempt::Outcomes;
 use crate::boxed::BoxFuture;
-use crate::{Admin, Committed, Connection, Error, LATEST};
+use crate::raw::Connection;
+use crate::{Admin, Committed, Error, LATEST};
 
 /// The last version of OffsetCommit and OffsetFetch that identifies topics by name. Later versions use ids.
 const VERSION_BY_NAME_MAX: i16 = 9;

@@ -14,7 +14,8 @@ use types::{NodeId, TopicPartition};
 use super::attempt::Outcomes;
 use crate::boxed::BoxFuture;
 use crate::consumer::assignor;
-use crate::{Admin, Connection, CoordinatorKind, Error, GroupProtocol, retry};
+use crate::raw::{Connection, CoordinatorKind};
+use crate::{Admin, Error, GroupProtocol, retry};
 
 /// Which groups [`Admin::list_groups`] returns. The default selects all. Upper and lower case do not matter.
 ///

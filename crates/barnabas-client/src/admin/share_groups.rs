@@ -17,7 +17,8 @@ use types::TopicPartition;
 
 use super::attempt::Outcomes;
 use super::groups::no_result;
-use crate::{Admin, Connection, Error};
+use crate::raw::Connection;
+use crate::{Admin, Error};
 
 /// Where a share group stands in a partition.
 ///

@@ -7,7 +7,8 @@ use protocol::messages::{
 };
 
 use crate::coordinator::Coordinator;
-use crate::{Admin, CoordinatorKind, Error, retry};
+use crate::raw::CoordinatorKind;
+use crate::{Admin, Error, retry};
 
 impl Admin {
     /// Asks all brokers for the transactional ids that match the filters. Returns each one with the node id of its

@@ -127,7 +127,7 @@ impl Cluster {
         address: &str,
         request: &MetadataRequest,
     ) -> Result<MetadataResponse, Error> {
-        let connection = self.pool.connect(address, Purpose::Confirmation, self.options()).await?;
+        let connection = self.pool.connect(address, Purpose::Confirmation, self.config()).await?;
         let response = connection.call(request).await?;
         Error::check(response.error_code, None).map(|()| response)
     }
@@ -172,9 +172,10 @@ fn unconfirmed(reason: &str, cause: Error) -> Error {
     let text = format!(
         "Could not confirm a partition's leader, so its end offset may be too low. {reason}: {cause}"
     );
-    match cause.code() {
-        Some(code) => Error::Broker(code, Some(text)),
-        None if cause.is_retriable() => Error::TimedOut(text),
-        None => Error::Config(text),
+    match cause {
+        Error::Broker(code, _) => Error::Broker(code, Some(text)),
+        Error::Tls(reason) => Error::Tls(reason.with_text(text)),
+        _ if cause.is_retriable() => Error::TimedOut(text),
+        _ => Error::Config(text),
     }
 }

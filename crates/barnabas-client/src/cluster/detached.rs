@@ -20,9 +20,9 @@ impl Cluster {
     }
 
     fn detached(&self, pool: Arc<Pool>) -> Cluster {
-        let mut options = self.options().clone();
-        options.config.warn = background::warn;
-        Cluster { inner: Arc::new(Inner { options, state: Arc::clone(&self.inner.state) }), pool }
+        let mut config = self.config().clone();
+        config.warn = background::warn;
+        Cluster { inner: Arc::new(Inner { config, state: Arc::clone(&self.inner.state) }), pool }
     }
 
     /// Closes the connections for lookups once their requests have ended. A member needs them only to find its

@@ -10,10 +10,11 @@ use types::{NodeId, TopicPartition};
 
 use super::pool::Purpose;
 use super::{Cluster, CoordinatorKind};
+use crate::Error;
 use crate::boxed::BoxFuture;
 use crate::connection::LATE_AFTER;
 use crate::random::SHARED;
-use crate::{Connection, Error};
+use crate::raw::Connection;
 
 /// A slow cluster must not get each request at all of its brokers.
 const OTHER_BROKERS_MAX: usize = 2;
@@ -170,6 +171,6 @@ impl Cluster {
         }
         let text = format!("Broker {node} does not respond, so its requests go to the current leaders");
         (self.config().warn)(&text);
-        Error::Disconnected(text)
+        Error::Disconnected(text.into())
     }
 }

@@ -8,7 +8,8 @@ use tokio::time::Instant;
 
 use crate::boxed::SyncFuture;
 use crate::keys::SecurityProtocol;
-use crate::{ClusterOptions, Connection, Error};
+use crate::raw::Connection;
+use crate::{ClientConfig, Error};
 
 /// `reconnect.backoff.ms`.
 const RECONNECT_BACKOFF: Duration = Duration::from_millis(50);
@@ -92,11 +93,11 @@ impl Pool {
         &self,
         address: &str,
         purpose: Purpose,
-        options: &ClusterOptions,
+        config: &ClientConfig,
     ) -> Result<Connection, Error> {
         match self.get(address, purpose) {
             Some(open) => Ok(open),
-            None => self.open(address, purpose, options).await,
+            None => self.open(address, purpose, config).await,
         }
     }
 
@@ -104,7 +105,7 @@ impl Pool {
         &'a self,
         address: &'a str,
         purpose: Purpose,
-        options: &'a ClusterOptions,
+        config: &'a ClientConfig,
     ) -> SyncFuture<'a, Result<Connection, Error>> {
         Box::pin(async move {
             let opening =
@@ -116,7 +117,7 @@ impl Pool {
             if let Some(failure) = last_failure.as_ref().filter(|tried| tried.at.elapsed() < tried.backoff) {
                 return Err(failure.error.clone());
             }
-            match Connection::open_with(address, &options.config, &options.security).await {
+            match Connection::open(address, config).await {
                 Ok(connection) => {
                     *last_failure = None;
                     let mut slots = self.slots();
@@ -130,7 +131,7 @@ impl Pool {
                         backoff::exponential(tried.backoff, RECONNECT_BACKOFF_MAX, 1)
                     });
                     *last_failure = Some(Failure { at: Instant::now(), backoff, error: error.clone() });
-                    warn_unreachable(address, &error, options);
+                    warn_unreachable(address, &error, config);
                     Err(error)
                 }
             }
@@ -144,14 +145,14 @@ impl Slot {
     }
 }
 
-fn warn_unreachable(address: &str, error: &Error, options: &ClusterOptions) {
+fn warn_unreachable(address: &str, error: &Error, config: &ClientConfig) {
     if !matches!(error, Error::Disconnected(_) | Error::TimedOut(_)) {
         return;
     }
-    let warn = options.config.warn;
+    let warn = config.warn;
     warn(&format!("Connection to node at {address} could not be established. Node may not be available."));
     // With TLS or a login, the reason may be something else than a node that is down.
-    if options.security.protocol() != SecurityProtocol::PLAINTEXT {
+    if config.security.protocol() != SecurityProtocol::PLAINTEXT {
         warn(&error.to_string());
     }
 }

@@ -13,7 +13,7 @@ impl Cluster {
     /// whose leader is in the client's rack. None if the cached metadata has no such partition, or without
     /// `partitioner.rack.aware`.
     pub fn next_partition_in_rack(&self, topic: &str, current: i32, count: i32) -> Option<i32> {
-        if !self.options().partitioner_rack_aware {
+        if !self.config().partitioner_rack_aware {
             return None;
         }
         let topic = self.last_known_topic(topic)?;
@@ -34,7 +34,7 @@ impl Cluster {
     }
 
     fn brokers_in_rack(&self) -> Vec<NodeId> {
-        let Some(rack) = self.options().partitioner_rack() else { return Vec::new() };
+        let Some(rack) = self.config().partitioner_rack() else { return Vec::new() };
         let state = self.state();
         let brokers = state.metadata.brokers.values();
         brokers.filter(|broker| broker.rack.as_deref() == Some(rack)).map(|broker| broker.id).collect()
@@ -42,7 +42,7 @@ impl Cluster {
 
     /// Warns once if no broker is in the producer's rack. A misspelled rack would otherwise show only on the bill.
     pub(crate) fn check_rack(&self) {
-        let Some(rack) = self.options().partitioner_rack() else { return };
+        let Some(rack) = self.config().partitioner_rack() else { return };
         let mut state = self.state();
         if state.metadata.brokers.is_empty() || std::mem::replace(&mut state.has_checked_rack, true) {
             return;

@@ -14,11 +14,11 @@ use tokio::time::Instant;
 
 use super::opening::Endpoint;
 use super::{common_version, frames};
-use crate::Error;
 #[cfg(not(feature = "sasl"))]
 use crate::absent::sasl;
 use crate::keys::SecurityProtocol;
 use crate::random::SHARED;
+use crate::{Error, Reason};
 
 /// With version 0, the messages of the mechanism would follow without headers, and a refusal would have no text.
 const HANDSHAKE_VERSION: i16 = 1;
@@ -134,7 +134,7 @@ async fn on_thread<T: Send + 'static>(
     outcome.map_err(|error| {
         let text = format!("Authentication failed at {address}: {error}");
         match error.is_retriable() {
-            true => Error::Disconnected(text),
+            true => Error::Disconnected(Reason::new(text, error)),
             false => Error::Broker(ErrorCode::SaslAuthenticationFailed, Some(text)),
         }
     })

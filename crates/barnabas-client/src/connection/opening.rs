@@ -16,10 +16,10 @@ use super::frames::{self, ReadError};
 use super::login::{self, RoundTrip};
 use crate::cluster::TIMEOUT_MAX;
 use crate::keys::SecurityProtocol;
-use crate::{ClientConfig, Error, Security};
+use crate::{ClientConfig, Error, Reason, Security};
 
 /// The start of the text of every error of a TLS handshake. Kafka's client uses the same words.
-pub const TLS_FAILURE: &str = "SSL handshake failed";
+const TLS_FAILURE: &str = "SSL handshake failed";
 
 /// The largest response before a connection is open.
 const FRAME_BYTES_MAX: usize = 1 << 20;
@@ -48,13 +48,13 @@ pub struct Opened {
 }
 
 impl Endpoint {
-    pub fn new(address: &str, config: &ClientConfig, security: &Security) -> Endpoint {
+    pub fn new(address: &str, config: &ClientConfig) -> Endpoint {
         Endpoint {
             address: address.to_owned(),
             client_id: Str::from(&config.client_id),
             connect_timeout: config.connect_timeout,
             request_timeout: config.request_timeout.min(TIMEOUT_MAX),
-            security: security.clone(),
+            security: config.security.clone(),
         }
     }
 
@@ -103,7 +103,7 @@ impl Endpoint {
                 let _ = socket.set_nodelay(true);
                 Ok(socket)
             }
-            Ok(Err(error)) => Err(Error::Disconnected(format!("{address}: {error}"))),
+            Ok(Err(error)) => Err(Error::Disconnected(Reason::new(format!("{address}: {error}"), error))),
             Err(_) => Err(Error::TimedOut(format!("{address}: the connection timed out"))),
         }
     }
@@ -113,11 +113,9 @@ impl Endpoint {
         let handshake = encryption::connect(connector, self.host(), socket)?;
         let unclear = match timeout(self.connect_timeout, handshake).await {
             Ok(Ok(socket)) => return Ok(socket),
-            Ok(Err(error)) => match self.tls_failure(&error) {
-                Some(failure) => return Err(failure),
-                None => {
-                    Error::Disconnected(format!("{address}: the connection closed during the TLS handshake"))
-                }
+            Ok(Err(error)) => match self.failure(error, "the connection closed during the TLS handshake") {
+                refused @ Error::Tls(_) => return Err(refused),
+                closed => closed,
             },
             Err(_) => Error::TimedOut(format!("{address}: the TLS handshake timed out")),
         };
@@ -126,9 +124,10 @@ impl Endpoint {
             return Err(unclear);
         }
         let protocol = SecurityProtocol { has_tls: false, ..self.security.protocol() }.name();
-        Err(Error::Config(format!(
+        let text = format!(
             "{TLS_FAILURE}: {address} does not use TLS. Use the port of a listener with TLS, or set security.protocol={protocol}."
-        )))
+        );
+        Err(Error::Tls(text.into()))
     }
 
     /// Sends ApiVersions without TLS. The request contains no credentials and no client id, and the connection carries
@@ -142,10 +141,13 @@ impl Endpoint {
         matches!(timeout(self.connect_timeout, ask).await, Ok(Ok(_)))
     }
 
-    /// The error for a TLS handshake that one side has refused. None if only the network has failed.
-    fn tls_failure(&self, error: &io::Error) -> Option<Error> {
-        let reason = encryption::refusal(error)?;
-        Some(Error::Config(format!("{TLS_FAILURE} with {}: {reason}", self.address)))
+    /// Tells a TLS handshake that one side has refused from a failure of the network, which gets the text `closed`.
+    fn failure(&self, error: io::Error, closed: &str) -> Error {
+        let address = &self.address;
+        match encryption::refusal(&error) {
+            Some(why) => Error::Tls(Reason::new(format!("{TLS_FAILURE} with {address}: {why}"), error)),
+            None => Error::Disconnected(Reason::new(format!("{address}: {closed}"), error)),
+        }
     }
 }
 
@@ -179,10 +181,9 @@ impl Opening<'_> {
 
     fn explain(&self, error: ReadError) -> Error {
         let Endpoint { address, security, .. } = self.endpoint;
-        let closed = || super::disconnected(address);
         match error {
             // In TLS 1.3 the client's handshake is complete before the broker checks the client's certificate.
-            ReadError::Io(error) => self.endpoint.tls_failure(&error).unwrap_or_else(closed),
+            ReadError::Io(error) => self.endpoint.failure(error, "the connection is closed"),
             // Types 21 and 22 of TLS records, and the major version.
             ReadError::Size([21 | 22, 3, ..]) if security.tls.is_none() => {
                 let protocol = SecurityProtocol { has_tls: true, ..security.protocol() }.name();
@@ -195,7 +196,7 @@ impl Opening<'_> {
                     "{address} uses TLS. Set security.protocol={protocol}{hint}, and ssl.truststore.location if the system does not trust its certificate."
                 ))
             }
-            ReadError::Size(_) => closed(),
+            ReadError::Size(_) => super::disconnected(address),
         }
     }
 }

@@ -135,7 +135,23 @@ async fn refused_certificate_says_what_to_check() {
     cluster(&changed(&properties, "ssl.endpoint.identification.algorithm=")).any().await.unwrap();
     let (_broker, properties) = secured_with("SSL", "127.0.0.1", "required");
     assert_refused(&properties, "ssl.keystore.location").await;
-    assert!(cluster(&properties).any().await.unwrap_err().is_tls_failure());
+    let error = cluster(&properties).any().await.unwrap_err();
+    assert!(matches!(error, Error::Tls(_)) && io_source(&error).is_some(), "{error:?}");
+}
+
+fn io_source(error: &Error) -> Option<&std::io::Error> {
+    std::error::Error::source(error)?.downcast_ref()
+}
+
+#[tokio::test]
+async fn refused_connection_keeps_its_source() {
+    // The socket is bound but does not listen.
+    let closed = tokio::net::TcpSocket::new_v4().unwrap();
+    closed.bind("127.0.0.1:0".parse().unwrap()).unwrap();
+    let bootstrap_servers = vec![closed.local_addr().unwrap().to_string()];
+    let cluster = Cluster::new(ClientConfig { bootstrap_servers, ..Default::default() });
+    let error = cluster.any().await.unwrap_err();
+    assert_eq!(io_source(&error).map(std::io::Error::kind), Some(std::io::ErrorKind::ConnectionRefused));
 }
 
 #[tokio::test]
@@ -223,10 +239,11 @@ async fn authorization_errors_name_the_topic_or_the_group() {
     }
 }
 
-#[test]
-fn client_config_does_not_drop_security() {
-    let error = ClientConfig::from_properties(&secured("SSL").1).unwrap_err();
-    assert!(error.to_string().contains("Cluster::from_properties"), "{error}");
+#[tokio::test]
+async fn client_config_holds_security() {
+    let (_broker, properties) = secured("SASL_SSL");
+    let copy = Cluster::new(cluster(&properties).config().clone());
+    send(&Producer::new(copy, ProducerConfig::default()), "a").await.unwrap();
 }
 
 #[tokio::test]
@@ -264,7 +281,7 @@ async fn librdkafka_names_give_tls_with_a_client_certificate_and_a_login() {
     ] {
         let names = ["ca", "certificate", "key"].map(|name| format!("ssl.{name}.{suffix}"));
         let properties = changed(&names.into_iter().zip(values).collect(), &common);
-        assert!(ClusterOptions::from_properties(&properties).unwrap().security.warnings.is_empty());
+        assert!(ClientConfig::from_properties(&properties).unwrap().security.warnings.is_empty());
         assert!(check_properties(&[ClientKind::Producer], &properties).unwrap().is_empty());
         send(&Producer::from_properties(cluster(&properties), &properties).unwrap(), "a").await.unwrap();
     }

@@ -35,7 +35,7 @@ pub enum Assignor {
 /// A member as the leader of its group sees it.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// let topics = vec!["orders".to_owned()];
 /// let member = Member { id: "a".into(), instance_id: None, topics, owned: Vec::new(), generation: -1 };
 /// let assignments = Assignor::Range.assign(vec![member], &[("orders".to_owned(), 3)].into());
@@ -58,7 +58,7 @@ pub struct Member {
 /// Partitions of members, by member id.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// fn largest_share(assignments: &Assignments) -> Option<usize> {
 ///     assignments.values().map(Vec::len).max()
 /// }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::time::timeout;
 
-use super::{Consumer, ConsumerOptions, GroupProtocol};
+use super::{Consumer, GroupProtocol};
 use crate::boxed::boxed;
 use crate::{Error, background};
 
@@ -35,23 +35,13 @@ impl Consumer {
     /// Does what `try_close` does, and leaves a consumer without partitions, which can subscribe or be assigned again.
     pub async fn unsubscribe(&mut self) -> Result<(), Error> {
         self.set_idle(false);
-        let mut fresh = Consumer::with_options(self.cluster.clone(), self.options());
+        let mut fresh = Consumer::new(self.cluster.clone(), self.config.clone());
         fresh.rebalances = std::mem::take(&mut self.rebalances);
         fresh.fetcher.meter = self.fetcher.meter.clone();
         let committed = self.start_last_commit();
         // The application's handles stay valid.
         fresh.tracker = self.tracker.take();
         std::mem::replace(self, fresh).leave_after(committed).await
-    }
-
-    pub(super) fn options(&self) -> ConsumerOptions {
-        ConsumerOptions {
-            config: self.config.clone(),
-            group_protocol: self.group.as_ref().map_or(self.group_protocol, |group| group.protocol),
-            remote_assignor: self.group.as_ref().and_then(|group| group.remote_assignor.clone()),
-            unpacked_bytes_max: self.unpacked_bytes_max,
-            auto_offset_store: self.tracker.is_none(),
-        }
     }
 
     /// Takes the group and its tasks out of the consumer. The future waits for the commits, and then leaves the group.
@@ -80,7 +70,7 @@ impl Consumer {
             drop(heartbeats);
             if let Some(membership) = running.map(|running| Arc::clone(&running.shared)) {
                 let _ = membership.leave().await;
-            } else if group.protocol == GroupProtocol::Classic {
+            } else if group.config.group_protocol == GroupProtocol::Classic {
                 let _ = timeout(time_limit, group.leave(reason)).await;
             }
         })

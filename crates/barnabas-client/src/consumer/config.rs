@@ -44,8 +44,7 @@ pub enum IsolationLevel {
 ///
 /// ```
 /// # use barnabas_client::*;
-/// let mut options = ConsumerOptions::from(ConsumerConfig::default());
-/// options.group_protocol = GroupProtocol::Consumer;
+/// let config = ConsumerConfig { group_protocol: GroupProtocol::Consumer, ..Default::default() };
 /// ```
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GroupProtocol {
@@ -57,8 +56,6 @@ pub enum GroupProtocol {
 }
 
 /// The settings of a `Consumer`. The defaults are those of Kafka's Java client.
-///
-/// Programs may list all fields, so this struct gets no new ones: `ConsumerOptions` has the later settings.
 ///
 /// ```
 /// # use barnabas_client::*;
@@ -104,6 +101,16 @@ pub struct ConsumerConfig {
     pub assignors: Vec<Assignor>,
     /// `client.rack`: lets the broker name a replica in this rack to read from. Empty for none.
     pub client_rack: String,
+    /// `group.protocol`.
+    pub group_protocol: GroupProtocol,
+    /// `group.remote.assignor`: `uniform` or `range`, for the consumer protocol. None leaves the choice to the broker.
+    pub remote_assignor: Option<String>,
+    /// The most bytes to which one batch may unpack: 1 GiB. A larger batch fails the poll, and a poll unpacks no further
+    /// batch after this many bytes.
+    pub unpacked_bytes_max: usize,
+    /// librdkafka's `enable.auto.offset.store`. By default a record counts as done once the consumer has returned it. With
+    /// false, you mark each record through [`Consumer::offset_store`](crate::Consumer::offset_store).
+    pub auto_offset_store: bool,
 }
 
 impl Default for ConsumerConfig {
@@ -128,6 +135,10 @@ impl Default for ConsumerConfig {
             exclude_internal_topics: true,
             assignors: vec![Assignor::Range, Assignor::CooperativeSticky],
             client_rack: String::new(),
+            group_protocol: GroupProtocol::Classic,
+            remote_assignor: None,
+            unpacked_bytes_max: super::fetched::BATCH_BYTES_MAX,
+            auto_offset_store: true,
         }
     }
 }
@@ -140,79 +151,21 @@ const ISOLATION: &[(&str, IsolationLevel)] = &[
 const PROTOCOLS: &[(&str, GroupProtocol)] =
     &[("classic", GroupProtocol::Classic), ("consumer", GroupProtocol::Consumer)];
 
-/// All settings of a `Consumer`. Create the value with `from_properties` or from a `ConsumerConfig`, then change its
-/// fields.
-///
-/// ```
-/// # use barnabas_client::*;
-/// # async fn example(cluster: Cluster) -> Result<(), Error> {
-/// let mut options = ConsumerOptions::from_properties(&parse_properties(b"group.protocol=consumer")?)?;
-/// options.config.group_id = Some("billing".to_owned());
-/// let consumer = Consumer::with_options(cluster, options);
-/// # Ok(())
-/// # }
-/// ```
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ConsumerOptions {
-    /// The group, the timeouts and the sizes.
-    pub config: ConsumerConfig,
-    /// `group.protocol`.
-    pub group_protocol: GroupProtocol,
-    /// `group.remote.assignor`: `uniform` or `range`, for the consumer protocol. None leaves the choice to the broker.
-    pub remote_assignor: Option<String>,
-    /// The most bytes to which one batch may unpack: 1 GiB. A larger batch fails the poll, and a poll unpacks no further
-    /// batch after this many bytes.
-    pub unpacked_bytes_max: usize,
-    /// librdkafka's `enable.auto.offset.store`. By default a record counts as done once the consumer has returned it. With
-    /// false, you mark each record through [`Consumer::offset_store`](crate::Consumer::offset_store).
-    pub auto_offset_store: bool,
-}
-
-impl From<ConsumerConfig> for ConsumerOptions {
-    fn from(config: ConsumerConfig) -> ConsumerOptions {
-        ConsumerOptions {
-            config,
-            group_protocol: GroupProtocol::Classic,
-            remote_assignor: None,
-            unpacked_bytes_max: super::fetched::BATCH_BYTES_MAX,
-            auto_offset_store: true,
-        }
-    }
-}
-
-impl ConsumerOptions {
+impl ConsumerConfig {
     /// Reads Kafka's consumer properties. An invalid value gives `Error::Config`.
-    pub fn from_properties(properties: &Properties) -> Result<ConsumerOptions, Error> {
+    pub fn from_properties(properties: &Properties) -> Result<ConsumerConfig, Error> {
         let properties = &*resolved(properties)?;
         check(&[ClientKind::Consumer], properties)?;
-        let mut options = ConsumerOptions::from(ConsumerConfig::read(properties)?);
-        PropertyReader(properties).choice("group.protocol", PROTOCOLS, &mut options.group_protocol)?;
-        PropertyReader(properties).flag("enable.auto.offset.store", &mut options.auto_offset_store)?;
+        let mut config = ConsumerConfig::read(properties)?;
+        let reader = PropertyReader(properties);
+        reader.choice("group.protocol", PROTOCOLS, &mut config.group_protocol)?;
+        reader.flag("enable.auto.offset.store", &mut config.auto_offset_store)?;
         let assignor = properties.get("group.remote.assignor").map(|name| name.trim().to_owned());
-        options.remote_assignor = assignor.filter(|name| !name.is_empty());
-        Ok(options)
-    }
-}
-
-impl ConsumerConfig {
-    /// Reads the properties that have a field in this struct. An invalid value gives `Error::Config`.
-    /// `group.protocol=consumer` has no field, and gets a warning on standard error. Nor has
-    /// `enable.auto.offset.store=false`, which is an error with auto-commit.
-    pub fn from_properties(properties: &Properties) -> Result<ConsumerConfig, Error> {
-        let options = ConsumerOptions::from_properties(properties)?;
-        if options.config.auto_commit && !options.auto_offset_store {
-            let text = "A ConsumerConfig cannot hold enable.auto.offset.store=false, so unfinished records would be committed. Call Consumer::from_properties instead.";
-            return Err(Error::Config(text.to_owned()));
-        }
-        if options.group_protocol == GroupProtocol::Consumer {
-            eprintln!(
-                "A ConsumerConfig cannot hold group.protocol=consumer, so the consumer uses the classic protocol. Call Consumer::from_properties instead."
-            );
-        }
-        Ok(options.config)
+        config.remote_assignor = assignor.filter(|name| !name.is_empty());
+        Ok(config)
     }
 
+    /// Reads the properties that a share consumer has too.
     pub(crate) fn read(properties: &Properties) -> Result<ConsumerConfig, Error> {
         let mut config = ConsumerConfig::default();
         let reader = PropertyReader(properties);
@@ -339,13 +292,10 @@ mod tests {
         assert_eq!(config.offset_reset, OffsetReset::By(Duration::from_secs(1)));
         assert_eq!(config.isolation_level, IsolationLevel::ReadCommitted);
         assert!(!read("").unwrap().auto_commit);
-        for text in [
-            "group.id=",
-            "auto.offset.reset=never",
-            "session.timeout.ms=3000",
-            "check.crcs=perhaps",
-            "group.id=g\nenable.auto.offset.store=false",
-        ] {
+        let config = read("group.id=g\ngroup.protocol=consumer\nenable.auto.offset.store=false").unwrap();
+        assert_eq!((config.group_protocol, config.auto_offset_store), (GroupProtocol::Consumer, false));
+        for text in ["group.id=", "auto.offset.reset=never", "session.timeout.ms=3000", "check.crcs=perhaps"]
+        {
             assert!(read(text).is_err(), "{text}");
         }
     }

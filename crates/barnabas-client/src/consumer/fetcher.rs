@@ -21,7 +21,8 @@ use super::validation::{self, Divergence, Unvalidated, Verdict};
 use crate::boxed::boxed;
 use crate::cluster::{Role, TIMEOUT_MAX};
 use crate::metrics::Meter;
-use crate::{Cluster, Connection, ConsumerMetrics, Error};
+use crate::raw::Connection;
+use crate::{Cluster, ConsumerMetrics, Error};
 
 /// An error that a broker returned for a partition.
 #[derive(Debug)]
@@ -607,8 +608,7 @@ mod tests {
     #[test]
     fn preferred_replica_is_used_until_it_fails() {
         let config = ConsumerConfig::default();
-        let lost =
-            Answer { outcome: Err(Error::Disconnected(String::new())), ..answer(2, ErrorCode::None, -1) };
+        let lost = Answer { outcome: Err(Error::Disconnected("".into())), ..answer(2, ErrorCode::None, -1) };
         for (name, end, errors) in [
             ("out of range", answer(2, ErrorCode::OffsetOutOfRange, -1), 0),
             ("another error", answer(2, ErrorCode::NotLeaderOrFollower, -1), 1),

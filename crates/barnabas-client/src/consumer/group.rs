@@ -21,12 +21,13 @@ use tokio::time::sleep;
 use types::{TopicPartition, Uuid};
 
 use super::assignor::{self, Assignor, Claim, Member};
-use super::config::{ConsumerConfig, ConsumerOptions, GroupProtocol};
+use super::config::{ConsumerConfig, GroupProtocol};
 use super::offsets::{self, Committed};
 use super::subscription::partition_counts;
 use crate::cluster::TIMEOUT_MAX;
 use crate::random::SHARED;
-use crate::{Cluster, Connection, CoordinatorKind, Error, background};
+use crate::raw::{Connection, CoordinatorKind};
+use crate::{Cluster, Error, background};
 
 const POLL_TIMEOUT_WARNING: &str =
     "The consumer leaves its group: it was not polled for max.poll.interval.ms.";
@@ -74,8 +75,6 @@ pub struct Group {
     /// In the consumer protocol the consumer chooses its member id, and keeps it for its whole life (KIP-1082).
     pub own_member_id: Str,
     pub config: ConsumerConfig,
-    pub protocol: GroupProtocol,
-    pub remote_assignor: Option<String>,
     state: Mutex<State>,
     /// Notified when a heartbeat has changed the state.
     pub changes: Notify,
@@ -104,14 +103,13 @@ struct State {
 
 impl Group {
     /// None without `group.id`.
-    pub fn of_consumer(cluster: &Cluster, options: ConsumerOptions) -> Option<Arc<Group>> {
-        let id = options.config.group_id.clone()?;
-        let group = Group::new(cluster.for_group(), options, &id);
+    pub fn of_consumer(cluster: &Cluster, config: ConsumerConfig) -> Option<Arc<Group>> {
+        let id = config.group_id.clone()?;
+        let group = Group::new(cluster.for_group(), config, &id);
         Some(Arc::new(Group { warn_at_once: cluster.config().warn, ..group }))
     }
 
-    pub fn new(cluster: Cluster, options: ConsumerOptions, id: &str) -> Group {
-        let ConsumerOptions { config, group_protocol: protocol, remote_assignor, .. } = options;
+    pub fn new(cluster: Cluster, config: ConsumerConfig, id: &str) -> Group {
         let identity = Identity { member_id: Str::default(), generation: -1 };
         let state = State {
             identity,
@@ -129,8 +127,6 @@ impl Group {
             id: Str::from(id),
             instance_id: config.group_instance_id.as_deref().map(Str::from),
             config,
-            protocol,
-            remote_assignor,
             state: Mutex::new(state),
             changes: Notify::new(),
             heartbeat_is_due: Notify::new(),
@@ -282,7 +278,7 @@ impl Group {
         match code {
             ErrorCode::NotCoordinator | ErrorCode::CoordinatorNotAvailable => state.coordinator = None,
             // In the consumer protocol, only the response to a heartbeat changes the membership.
-            _ if self.protocol == GroupProtocol::Consumer => {
+            _ if self.config.group_protocol == GroupProtocol::Consumer => {
                 if matches!(code, ErrorCode::UnknownMemberId | ErrorCode::StaleMemberEpoch) {
                     self.heartbeat_is_due.notify_one();
                 }

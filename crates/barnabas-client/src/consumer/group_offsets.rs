@@ -12,7 +12,7 @@ use crate::{Cluster, Error};
 /// Reads and commits the offsets of one group. Each call makes one attempt; the caller decides about retries.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// # async fn example(cluster: Cluster, partition: TopicPartition) -> Result<(), Error> {
 /// let committed = GroupOffsets::new(cluster, "billing").committed(&[partition]).await?;
 /// # Ok(())
@@ -24,7 +24,7 @@ pub struct GroupOffsets(Group);
 impl GroupOffsets {
     /// Sends no request yet.
     pub fn new(cluster: Cluster, group_id: &str) -> GroupOffsets {
-        GroupOffsets(Group::new(cluster, ConsumerConfig::default().into(), group_id))
+        GroupOffsets(Group::new(cluster, ConsumerConfig::default(), group_id))
     }
 
     /// The committed offsets of those partitions that have one. Fails with the retriable code `UnstableOffsetCommit`

@@ -210,7 +210,7 @@ impl Membership {
             let config = &group.config;
             request.rack_id = (!config.client_rack.is_empty()).then(|| Str::from(&config.client_rack));
             request.rebalance_timeout_ms = millis(config.max_poll_interval);
-            request.server_assignor = group.remote_assignor.as_ref().map(Str::from);
+            request.server_assignor = group.config.remote_assignor.as_ref().map(Str::from);
             request.subscribed_topic_names = Some(topics.names.iter().map(Str::from).collect());
             // Send the regex even if it is empty, because that clears an earlier one. The exception is version 0, which
             // has no regex field and cannot encode even an empty one.

@@ -13,7 +13,7 @@ use super::commits::{Commit, Occasion, Offsets, Source};
 use super::group::Group;
 use super::positions::Position;
 use super::unfinished::Unfinished;
-use super::{Consumer, ConsumerOptions};
+use super::{Consumer, ConsumerConfig};
 use crate::metrics::Meter;
 use crate::{Cluster, ConsumerMetrics, ConsumerRecord, Error, background};
 
@@ -106,7 +106,7 @@ impl OffsetStore {
             }
             commit.run(&Source::Done).await
         });
-        let has_sent = task.await.map_err(|error| Error::Disconnected(error.to_string()))??;
+        let has_sent = task.await.map_err(|error| Error::Disconnected(error.to_string().into()))??;
         // The commit also finds no offsets if the consumer has left in the meantime.
         if has_sent || self.state().owner_in(&group).is_some() { Ok(()) } else { Err(consumer_has_left()) }
     }
@@ -194,11 +194,11 @@ pub(super) struct Tracker {
 }
 
 impl Tracker {
-    pub fn new(cluster: &Cluster, options: &ConsumerOptions) -> Option<Tracker> {
-        if options.auto_offset_store || options.config.group_id.is_none() {
+    pub fn new(cluster: &Cluster, config: &ConsumerConfig) -> Option<Tracker> {
+        if config.auto_offset_store || config.group_id.is_none() {
             return None;
         }
-        let state = Mutex::new(State { is_in_use: options.config.auto_commit, ..State::default() });
+        let state = Mutex::new(State { is_in_use: config.auto_commit, ..State::default() });
         let store =
             OffsetStore(Arc::new(Shared { cluster: cluster.clone(), state, turn: Default::default() }));
         Some(Tracker { store, stalls: BTreeMap::new(), stalls_checked: Instant::now(), is_full: false })
@@ -291,7 +291,7 @@ impl Drop for Tracker {
 
 impl Consumer {
     /// The handle with which you mark records as done. It needs `group.id` and `enable.auto.offset.store=false`, which
-    /// is [`ConsumerOptions::auto_offset_store`]. Automatic commits and `positions` then cover only marked records.
+    /// is [`ConsumerConfig::auto_offset_store`]. Automatic commits and `positions` then cover only marked records.
     pub fn offset_store(&self) -> Result<OffsetStore, Error> {
         self.group()?;
         let text = "To mark records as done, set enable.auto.offset.store=false and call offset_store before you read.";

@@ -19,7 +19,8 @@ use super::config::IsolationLevel;
 use super::group::{Group, Identity};
 use crate::boxed::BoxFuture;
 use crate::cluster::Role;
-use crate::{Cluster, Connection, Error, Metadata};
+use crate::raw::Connection;
+use crate::{Cluster, Error, Metadata};
 
 /// The sentinel timestamp that requests the end of the log.
 pub const LATEST: i64 = -1;

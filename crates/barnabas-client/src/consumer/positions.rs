@@ -242,15 +242,12 @@ impl Consumer {
                     self.fetcher.validate_again(partition);
                 }
                 (None, Some(reset)) => position.reset = Some(reset),
-                (None, None) => without_policy.push(partition.to_string()),
+                (None, None) => without_policy.push(partition.clone()),
             }
         }
         match without_policy.is_empty() {
             true => Ok(()),
-            false => Err(Error::Config(format!(
-                "Undefined offset with no reset policy for partitions: [{}]",
-                without_policy.join(", ")
-            ))),
+            false => Err(Error::NoOffset(without_policy)),
         }
     }
 

@@ -27,7 +27,7 @@ const SHORT_WAIT: Duration = Duration::from_millis(5);
 /// Call `poll` regularly, `next_records` for the partitions that you want, and `wait` when they have nothing.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// # async fn example(cluster: Cluster, partition: TopicPartition) -> Result<(), Error> {
 /// let mut reader = PartitionReader::new(&cluster, ConsumerConfig::default());
 /// reader.read_from(&partition, 0);

@@ -119,8 +119,8 @@ impl Consumer {
         );
         self.lose_partitions();
         self.membership = None;
-        self.group_protocol = GroupProtocol::Classic;
-        self.group = Group::of_consumer(&self.cluster, self.config.clone().into());
+        self.config.group_protocol = GroupProtocol::Classic;
+        self.group = Group::of_consumer(&self.cluster, self.config.clone());
         Ok(())
     }
 }

@@ -109,7 +109,7 @@ impl Consumer {
     /// Joins or rejoins the group if necessary, and applies the new assignment.
     pub(super) async fn maintain_membership(&mut self) -> Result<(), Error> {
         let Some(group) = self.group.clone() else { return Ok(()) };
-        if self.group_protocol == GroupProtocol::Consumer {
+        if self.config.group_protocol == GroupProtocol::Consumer {
             return self.reconcile(&group);
         }
         if group.take_lost() {
@@ -141,7 +141,7 @@ impl Consumer {
         self.joining = None;
         // From here on there must be no await. `poll` can be cancelled at each await, and then the new assignment would
         // be lost.
-        let joined = outcome.map_err(|error| Error::Disconnected(error.to_string()))??;
+        let joined = outcome.map_err(|error| Error::Disconnected(error.to_string().into()))??;
         self.take_over(&group, joined);
         Ok(())
     }
@@ -164,7 +164,7 @@ impl Consumer {
             finish(&mut self.committing).await;
             let outcome = preparing.await;
             self.preparing = None;
-            let topics = outcome.map_err(|error| Error::Disconnected(error.to_string()))??;
+            let topics = outcome.map_err(|error| Error::Disconnected(error.to_string().into()))??;
             if self.config.is_cooperative() {
                 let is_unsubscribed =
                     |partition: &TopicPartition| !topics.iter().any(|topic| **topic == *partition.topic);

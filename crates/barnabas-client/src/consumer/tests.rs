@@ -107,8 +107,8 @@ async fn records_before_a_batch_that_cannot_be_read_are_returned() {
             ProducerRecord { topic: "t".into(), value: Some(vec![0; size].into()), ..Default::default() };
         producer.send(record).await.unwrap().wait().await.unwrap();
     }
-    let options = ConsumerOptions { unpacked_bytes_max: 1000, ..config(Assignor::Range).into() };
-    let mut consumer = Consumer::with_options(broker.cluster(), options);
+    let options = ConsumerConfig { unpacked_bytes_max: 1000, ..config(Assignor::Range) };
+    let mut consumer = Consumer::new(broker.cluster(), options);
     consumer.assign([partition()]);
     consumer.seek_to_time(&partition(), EARLIEST);
     consumer.reassign([partition()]);
@@ -121,9 +121,8 @@ async fn records_before_a_batch_that_cannot_be_read_are_returned() {
 async fn the_classic_protocol_is_used_if_the_broker_has_no_other() {
     let broker = TestBroker::start();
     produce(&broker, "a").await;
-    let options =
-        ConsumerOptions { group_protocol: GroupProtocol::Consumer, ..config(Assignor::Range).into() };
-    let mut consumer = Consumer::with_options(broker.cluster(), options);
+    let options = ConsumerConfig { group_protocol: GroupProtocol::Consumer, ..config(Assignor::Range) };
+    let mut consumer = Consumer::new(broker.cluster(), options);
     consumer.subscribe(vec!["t".to_owned()]).unwrap();
     assert_eq!(consumer.poll(TIMEOUT).await.unwrap().len(), 1);
     _ = consumer.try_close().await;

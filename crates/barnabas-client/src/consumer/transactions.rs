@@ -42,7 +42,7 @@ impl Consumer {
                 "A consumer whose offsets are committed in transactions needs enable.auto.commit=false.";
             return Err(Error::Config(text.to_owned()));
         }
-        let member = match self.group_protocol {
+        let member = match self.config.group_protocol {
             // Use the identity under which the partitions were assigned, not the current identity. The current identity
             // becomes empty when the member is removed from the group, and the coordinator accepts offsets with an
             // empty identity without any check.

@@ -10,7 +10,8 @@ use protocol::{ApiKey, ErrorCode, Str};
 use types::TopicPartition;
 
 use crate::cluster::Role;
-use crate::{Cluster, Committed, Connection, Error};
+use crate::raw::Connection;
+use crate::{Cluster, Committed, Error};
 
 /// Older versions need a right on the cluster.
 const VERSION_MIN: i16 = 3;

@@ -140,7 +140,7 @@ impl DeadLetters {
             let mut config = TransactionalConfig::new(self.transactional_id());
             // The topic decides how large a record may be.
             config.producer.max_request_bytes = config.producer.buffer_bytes_max;
-            let init = TransactionalProducer::init(self.cluster.options().clone(), config);
+            let init = TransactionalProducer::init(self.cluster.config().clone(), config);
             let mut producer = init.await.map_err(|error| error.0)?;
             // A former leader lacks the last marks, so their letters would be resent twice.
             let config = self.cluster.config();

@@ -9,9 +9,9 @@ use types::{TopicPartition, Uuid};
 
 use super::needing;
 use crate::boxed::BoxFuture;
+use crate::raw::PartitionReader;
 use crate::{
-    Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, Error, IsolationLevel, LATEST, PartitionReader,
-    list_offsets, retry,
+    Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, Error, IsolationLevel, LATEST, list_offsets, retry,
 };
 
 /// If the next wanted offset is further ahead than this, the reader jumps to it.

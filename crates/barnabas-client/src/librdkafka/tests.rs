@@ -117,7 +117,7 @@ fn only_the_client_that_reads_a_setting_refuses_it() {
             let warnings = check_properties(&[kind], &given(text)).ok().map(|warnings| warnings.len());
             assert_eq!(warnings, (kind != reader).then_some(1), "{text} {kind:?}");
         }
-        let options = ClusterOptions::from_properties(&given(text)).unwrap();
+        let options = ClientConfig::from_properties(&given(text)).unwrap();
         assert_eq!(options.security.warnings.len(), usize::from(text.starts_with("partitioner")), "{text}");
     }
 }
@@ -148,8 +148,8 @@ fn removed_names_get_a_warning_and_never_leave_a_connection_unprotected() {
 #[test]
 fn a_cluster_warns_of_two_lists_of_brokers() {
     let options =
-        ClusterOptions::from_properties(&given("bootstrap.servers=a:1\nmetadata.broker.list=b:1")).unwrap();
-    assert_eq!(options.config.bootstrap_servers, ["a:1"]);
+        ClientConfig::from_properties(&given("bootstrap.servers=a:1\nmetadata.broker.list=b:1")).unwrap();
+    assert_eq!(options.bootstrap_servers, ["a:1"]);
     assert!(options.security.warnings.concat().contains("'metadata.broker.list' has no effect"));
 }
 

@@ -4,8 +4,10 @@ use std::time::Duration;
 
 use records::{Codec, Compression};
 
+use super::Partitioner;
 use crate::Error;
 use crate::cluster::TIMEOUT_MAX;
+use crate::config::{RACK, RACK_AWARE, require_rack};
 use crate::keys::{ClientKind, check};
 use crate::properties::{Properties, PropertyReader, invalid, resolved};
 
@@ -39,8 +41,7 @@ pub enum Partitioning {
     RoundRobin,
 }
 
-/// The settings of a `Producer`. The defaults are those of Kafka's Java client. Programs may list all fields, so this
-/// struct gets no new ones.
+/// The settings of a `Producer`. The defaults are those of Kafka's Java client.
 ///
 /// ```
 /// # use barnabas_client::*;
@@ -79,6 +80,9 @@ pub struct ProducerConfig {
     pub partitioning: Partitioning,
     /// `partitioner.ignore.keys`.
     pub ignore_keys: bool,
+    /// librdkafka's `partitioner`, or your own. With `None`, `ClientConfig::default_partitioner` counts, or else that
+    /// of Kafka's Java client.
+    pub partitioner: Option<Partitioner>,
 }
 
 impl Default for ProducerConfig {
@@ -98,6 +102,7 @@ impl Default for ProducerConfig {
             idempotence: true,
             partitioning: Partitioning::Default,
             ignore_keys: false,
+            partitioner: None,
         }
     }
 }
@@ -109,8 +114,8 @@ const ACKS: &[(&str, Acks)] =
     &[("all", Acks::All), ("-1", Acks::All), ("0", Acks::None), ("1", Acks::Leader)];
 
 impl ProducerConfig {
-    /// Reads Kafka's producer properties. An invalid value gives `Error::Config`. This struct cannot hold
-    /// `partitioner`, `partitioner.rack.aware` and `client.rack`: `Cluster::from_properties` and `Producer::from_properties` read them.
+    /// Reads Kafka's producer properties. An invalid value gives `Error::Config`. The rack belongs to the
+    /// `ClientConfig`.
     pub fn from_properties(properties: &Properties) -> Result<ProducerConfig, Error> {
         let config = ProducerConfig::read(properties)?;
         if properties.contains_key("transactional.id") {
@@ -150,6 +155,10 @@ impl ProducerConfig {
                 return Err(invalid("partitioner.class", class, Some("Class could not be found.")));
             }
         }
+        config.partitioner = Partitioner::from_properties(properties)?;
+        let mut is_rack_aware = false;
+        reader.flag(RACK_AWARE, &mut is_rack_aware)?;
+        require_rack(is_rack_aware, properties.get(RACK).map_or("", |rack| rack.trim()))?;
         config.check_idempotence(properties)?;
         config.check_time(properties)?;
         Ok(config)

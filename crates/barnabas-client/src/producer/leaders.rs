@@ -11,10 +11,11 @@ use tokio::time::{Instant, sleep};
 use types::{NodeId, TopicPartition};
 
 use super::{Acks, Inner};
+use crate::Error;
 use crate::boxed::boxed;
 use crate::cluster::Role;
 use crate::connection::LATE_AFTER;
-use crate::{Connection, Error};
+use crate::raw::Connection;
 
 /// With `acks=0`, only the metadata can tell that a frozen broker has lost its leaderships.
 const UNANSWERED_METADATA_AGE_MAX: Duration = Duration::from_secs(10);

@@ -62,7 +62,7 @@ impl Delivery {
     /// record.
     pub async fn wait(self) -> Result<RecordMetadata, Error> {
         let outcome = self.0.await.ok().and_then(|mut unread| unread.outcome.take());
-        outcome.unwrap_or_else(|| Err(Error::Disconnected("the producer is closed".to_owned())))
+        outcome.unwrap_or_else(|| Err(Error::Disconnected("the producer is closed".into())))
     }
 }
 
@@ -116,11 +116,12 @@ impl Producer {
         let text = format!("Records that were not delivered: {records}. The first error: {first}");
         Err(match first {
             Error::Config(_) => Error::Config(text),
-            Error::Disconnected(_) => Error::Disconnected(text),
+            Error::Tls(reason) => Error::Tls(reason.with_text(text)),
+            Error::Disconnected(reason) => Error::Disconnected(reason.with_text(text)),
             Error::TimedOut(_) => Error::TimedOut(text),
             Error::Broker(code, _) => Error::Broker(code, Some(text)),
             Error::Unwritable(_) => Error::Unwritable(text),
-            Error::Unsupported(_) | Error::Malformed(_) => first,
+            Error::Unsupported(_) | Error::NoOffset(_) | Error::Malformed(_) => first,
         })
     }
 }

@@ -15,8 +15,8 @@ type Choose = dyn Fn(&ProducerRecord, &TopicMetadata) -> Option<i32> + Send + Sy
 /// ```
 /// # use barnabas_client::*;
 /// # async fn example(cluster: Cluster) -> Result<(), Error> {
-/// let of_librdkafka = Partitioner::named("consistent_random")?;
-/// let producer = Producer::with_partitioner(cluster, ProducerConfig::default(), of_librdkafka);
+/// let partitioner = Some(Partitioner::named("consistent_random")?);
+/// let producer = Producer::new(cluster, ProducerConfig { partitioner, ..Default::default() });
 /// let by_first_byte = Partitioner::custom(|record, topic| {
 ///     let first = *record.key.as_ref()?.first()?;
 ///     Some(i32::from(first) % topic.partitions.len() as i32)

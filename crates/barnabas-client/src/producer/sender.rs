@@ -22,7 +22,8 @@ use super::shutdown::InFlight;
 use crate::boxed::boxed;
 use crate::cluster::Role;
 use crate::connection::LATE_AFTER;
-use crate::{Connection, Error, retry};
+use crate::raw::Connection;
+use crate::{Error, retry};
 
 /// A batch on its way to a broker, with its partition.
 pub(super) struct Sent {

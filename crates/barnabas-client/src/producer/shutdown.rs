@@ -64,7 +64,7 @@ impl Drop for InFlight {
             node.in_flight -= 1;
         }
         let sent = std::mem::take(&mut self.sent);
-        self.inner.failed(sent, &Error::Disconnected("the runtime has ended".to_owned()));
+        self.inner.failed(sent, &Error::Disconnected("the runtime has ended".into()));
     }
 }
 

@@ -24,10 +24,12 @@ use ongoing::Protocol;
 use requests::Registration;
 
 use crate::boxed::boxed;
+use crate::config::require_rack;
 use crate::coordinator::Coordinator;
+use crate::raw::{BatchCompletion, CoordinatorKind, ProducerBatch};
 use crate::{
-    BatchCompletion, Cluster, ClusterOptions, Committed, Completion, CoordinatorKind, Delivery, Error,
-    GroupMetadata, Producer, ProducerBatch, ProducerMetrics, ProducerRecord,
+    ClientConfig, Cluster, Committed, Completion, Delivery, Error, GroupMetadata, Producer, ProducerMetrics,
+    ProducerRecord,
 };
 
 /// Writes records in transactions, one transaction at a time.
@@ -98,14 +100,13 @@ impl TransactionalProducer {
     /// Fences earlier producers with the same transactional id, and completes their last transaction. The producer
     /// opens its own connections, so that a commit never waits behind a consumer's fetch or join.
     pub async fn init(
-        client: impl Into<ClusterOptions>,
+        mut client: ClientConfig,
         config: TransactionalConfig,
     ) -> Result<TransactionalProducer, FatalError> {
         config.check().map_err(FatalError)?;
-        let mut options: ClusterOptions = client.into();
-        options.read_rack(&config.rack).map_err(FatalError)?;
-        options.partitioner = config.partitioner.or(options.partitioner);
-        let cluster = Cluster::with_options(options);
+        client.read_rack(&config.rack).map_err(FatalError)?;
+        require_rack(client.partitioner_rack_aware, &client.client_rack).map_err(FatalError)?;
+        let cluster = Cluster::new(client);
         config.warnings.iter().for_each(|warning| (cluster.config().warn)(warning));
         let (id, time_limit) = (&config.transactional_id, config.producer.max_block);
         let coordinator = Coordinator::new(&cluster, CoordinatorKind::Transaction, id, time_limit);

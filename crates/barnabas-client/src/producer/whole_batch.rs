@@ -15,7 +15,7 @@ use crate::{Error, Header, ProducerRecord};
 /// Records for one partition, already encoded. `Producer::send_batch` sends them.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// # async fn example(producer: Producer, completion: BatchCompletion) -> Result<(), Error> {
 /// let partition = TopicPartition { topic: "orders".into(), partition: 0 };
 /// let mut batch = ProducerBatch::new(partition, Compression::NONE, false, 16384);
@@ -34,7 +34,7 @@ pub struct ProducerBatch {
 /// What became of the records of a `ProducerBatch`.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// fn report(outcome: BatchOutcome) {
 ///     match outcome {
 ///         BatchOutcome::Written { records, .. } => println!("{records} written"),
@@ -64,7 +64,7 @@ pub enum BatchOutcome {
 /// this once for each part.
 ///
 /// ```
-/// # use barnabas_client::*;
+/// # use barnabas_client::{raw::*, *};
 /// let completion: BatchCompletion = std::sync::Arc::new(|outcome| println!("{outcome:?}"));
 /// ```
 pub type BatchCompletion = Arc<dyn Fn(BatchOutcome) + Send + Sync>;

@@ -22,7 +22,8 @@ use super::session::Session;
 use super::{AcknowledgeType, AcquireMode, ShareConsumerConfig, ShareRecord, acquired};
 use crate::boxed::{BoxFuture, boxed};
 use crate::consumer::fetched::Fetched;
-use crate::{Cluster, Connection, Error};
+use crate::raw::Connection;
+use crate::{Cluster, Error};
 use replies::Reply;
 
 /// With `RecordLimit`, the most fetches in a row that go to one leader.
@@ -148,7 +149,7 @@ impl Leaders {
         {
             self.end_session(
                 node,
-                &Error::Disconnected(format!("the connection to broker {node} is closed")),
+                &Error::Disconnected(format!("the connection to broker {node} is closed").into()),
             );
         }
         let (only, wait) = match self.config.acquire_mode {
@@ -246,7 +247,7 @@ impl Leaders {
 }
 
 async fn connect(node: NodeId, cluster: Cluster, address: String) -> (NodeId, Result<Reply, Error>) {
-    let opened = Connection::open_with(&address, cluster.config(), &cluster.options().security).await;
+    let opened = Connection::open(&address, cluster.config()).await;
     (node, opened.map(Reply::Connected))
 }
 

@@ -19,7 +19,8 @@ use crate::boxed::boxed;
 use crate::consumer::subscription::check_topics;
 use crate::coordinator::Coordinator;
 use crate::random::SHARED;
-use crate::{Cluster, CoordinatorKind, Error};
+use crate::raw::CoordinatorKind;
+use crate::{Cluster, Error};
 
 const JOIN_EPOCH: i32 = 0;
 const LEAVE_EPOCH: i32 = -1;

@@ -15,7 +15,7 @@ use types::{TopicIdPartition, Uuid};
 use super::ShareConsumerConfig;
 use super::acknowledgements::Acknowledgements;
 use super::membership::{Member, Route};
-use crate::Connection;
+use crate::raw::Connection;
 
 /// The epoch of the request that closes a session.
 const FINAL_EPOCH: i32 = -1;

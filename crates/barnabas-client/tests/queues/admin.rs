@@ -24,14 +24,14 @@ async fn check_group_with_a_member(name: &str, protocol: GroupProtocol, own_type
     let queue = Queue::new(name, 2, &[]).await;
     let admin = &queue.admin;
     let group = &format!("{name}-readers");
-    let mut options = ConsumerOptions::from(ConsumerConfig {
+    let options = ConsumerConfig {
+        group_protocol: protocol,
         group_id: Some(group.clone()),
         auto_commit: false,
         ..Default::default()
-    });
-    options.group_protocol = protocol;
+    };
     let config = ClientConfig { client_id: "reader".into(), ..admin.cluster.config().clone() };
-    let mut consumer = Consumer::with_options(Cluster::new(config), options);
+    let mut consumer = Consumer::new(Cluster::new(config), options);
     consumer.subscribe(vec![name.to_owned()]).unwrap();
     wait_until_async(async || {
         consumer.poll(Duration::from_millis(20)).await.unwrap();

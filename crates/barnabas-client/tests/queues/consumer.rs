@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use barnabas_client::AcknowledgeType::{Accept, Reject, Release, Renew};
+use barnabas_client::raw::CoordinatorKind;
 use barnabas_client::*;
 use testkit::wait_until_async;
 
@@ -126,7 +127,7 @@ async fn workers_confirm_each_task_once() {
 #[tokio::test]
 async fn transaction_markers_do_not_hold_up_the_group() {
     let queue = Queue::new("markers", 1, &[("share.isolation.level", "read_committed")]).await;
-    let options = queue.admin.cluster.options().clone();
+    let options = queue.admin.cluster.config().clone();
     let mut producer =
         TransactionalProducer::init(options, TransactionalConfig::new("markers")).await.unwrap();
     for commits in [true, false, true] {

@@ -2,6 +2,7 @@
 
 use barnabas_client::messages::UpdateFeaturesRequest;
 use barnabas_client::messages::update_features_request::FeatureUpdateKey;
+use barnabas_client::raw::PartitionReader;
 use barnabas_client::*;
 use testkit::wait_until_async;
 

@@ -114,7 +114,7 @@ fn target(name: &str, mut properties: Properties, warnings: &mut Vec<String>) ->
         properties.extend(own);
         let removed = client::remove_librdkafka_names(&mut properties);
         warnings.extend(removed.into_iter().map(|warning| format!("{name}.{OWN_LOGIN}: {warning}")));
-        client::ClusterOptions::from_properties(&properties).context(OWN_LOGIN)?;
+        client::ClientConfig::from_properties(&properties).context(OWN_LOGIN)?;
         target.own_login = Some(Arc::new(move || Ok(properties.clone())));
     }
     Ok(target)

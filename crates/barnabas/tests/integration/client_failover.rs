@@ -4,9 +4,10 @@ use std::fs;
 use std::process::Command;
 use std::time::Duration;
 
+use client::raw::{CoordinatorKind, PartitionReader};
 use client::{
-    ClientConfig, Cluster, Consumer, ConsumerConfig, CoordinatorKind, OffsetReset, PartitionReader, Producer,
-    ProducerConfig, ProducerRecord, TopicPartition,
+    ClientConfig, Cluster, Consumer, ConsumerConfig, OffsetReset, Producer, ProducerConfig, ProducerRecord,
+    TopicPartition,
 };
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::time::timeout;

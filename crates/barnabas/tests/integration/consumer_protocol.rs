@@ -5,10 +5,11 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use client::messages::ConsumerGroupHeartbeatRequest;
+use client::raw::CoordinatorKind;
 use client::{
-    ClientConfig, Cluster, Consumer, ConsumerConfig, ConsumerOptions, CoordinatorKind, ErrorCode,
-    GroupProtocol, OffsetReset, Pattern, Producer, ProducerConfig, ProducerRecord, Rebalance,
-    TransactionError, TransactionalConfig, TransactionalProducer,
+    ClientConfig, Cluster, Consumer, ConsumerConfig, ErrorCode, GroupProtocol, OffsetReset, Pattern,
+    Producer, ProducerConfig, ProducerRecord, Rebalance, TransactionError, TransactionalConfig,
+    TransactionalProducer,
 };
 use testkit::Wait;
 
@@ -256,8 +257,8 @@ impl Case {
         self.subscribe(options)
     }
 
-    fn subscribe(&self, options: ConsumerOptions) -> Consumer {
-        let mut consumer = Consumer::with_options(Cluster::new(self.client.clone()), options);
+    fn subscribe(&self, options: ConsumerConfig) -> Consumer {
+        let mut consumer = Consumer::new(Cluster::new(self.client.clone()), options);
         consumer.subscribe(vec![self.name.to_owned()]).unwrap();
         consumer
     }
@@ -278,8 +279,6 @@ impl Case {
     }
 }
 
-fn consumer_protocol(config: ConsumerConfig) -> ConsumerOptions {
-    let mut options = ConsumerOptions::from(config);
-    options.group_protocol = GroupProtocol::Consumer;
-    options
+fn consumer_protocol(config: ConsumerConfig) -> ConsumerConfig {
+    ConsumerConfig { group_protocol: GroupProtocol::Consumer, ..config }
 }

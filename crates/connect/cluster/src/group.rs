@@ -10,7 +10,8 @@ use std::time::Duration;
 use client::messages::join_group_request::JoinGroupRequestProtocol;
 use client::messages::sync_group_request::SyncGroupRequestAssignment;
 use client::messages::{JoinGroupRequest, JoinGroupResponse, SyncGroupRequest};
-use client::{ApiKey, ApiRequest, Cluster, Connection, CoordinatorKind, ErrorCode, Str};
+use client::raw::{Connection, CoordinatorKind};
+use client::{ApiKey, ApiRequest, Cluster, ErrorCode, Str};
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -53,7 +54,7 @@ impl Group {
             self.until_join_is_due().await;
             let outcome = tokio::select! {
                 biased;
-                () = self.lost.notified() => Err(client::Error::Disconnected("the session has ended".to_owned())),
+                () = self.lost.notified() => Err(client::Error::Disconnected("the session has ended".into())),
                 outcome = self.round(&mut connection) => outcome,
             };
             let Err(error) = outcome else {

@@ -164,7 +164,7 @@ async fn fence_earlier_leaders(shared: &Shared) -> Result<TransactionalProducer,
         properties.insert(key.to_owned(), value.to_owned());
     }
     let config = TransactionalConfig::from_properties(&properties).map_err(Error::internal)?;
-    let options = settings.cluster("leader")?.options().clone();
+    let options = settings.cluster("leader")?.config().clone();
     in_time(async {
         TransactionalProducer::init(options, config).await.map_err(|error| format!("{id}: {error}"))
     })

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use client::{ClientKind, Cluster, ClusterOptions, Producer, ProducerConfig, Properties};
+use client::{ClientConfig, ClientKind, Cluster, Producer, ProducerConfig, Properties};
 
 use crate::secrets::Secrets;
 use crate::{Error, WorkerSettings, lock};
@@ -183,9 +183,9 @@ fn is_about_missing_topic(text: &str) -> bool {
         && text.ends_with(": UNKNOWN_TOPIC_OR_PARTITION")
 }
 
-pub fn cluster_options(properties: &Properties) -> Result<ClusterOptions, Error> {
-    let mut options = ClusterOptions::from_properties(properties)?;
-    options.config.warn = |text| {
+pub fn cluster_options(properties: &Properties) -> Result<ClientConfig, Error> {
+    let mut options = ClientConfig::from_properties(properties)?;
+    options.warn = |text| {
         if !is_about_missing_topic(text) {
             warn(text);
         }
@@ -194,7 +194,7 @@ pub fn cluster_options(properties: &Properties) -> Result<ClusterOptions, Error>
 }
 
 pub fn cluster(properties: &Properties) -> Result<Cluster, Error> {
-    cluster_options(properties).map(Cluster::with_options)
+    cluster_options(properties).map(Cluster::new)
 }
 
 /// Calls `attempt` until it succeeds or its error is not retriable. Warns once if that takes long.

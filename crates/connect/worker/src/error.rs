@@ -34,6 +34,7 @@ impl From<client::Error> for Error {
     fn from(error: client::Error) -> Error {
         match error {
             client::Error::Config(text) => Error::Invalid(text),
+            client::Error::Tls(_) | client::Error::NoOffset(_) => Error::Invalid(error.to_string()),
             client::Error::TimedOut(text) => Error::TimedOut(text),
             other => Error::Failed(other.to_string()),
         }

@@ -4,9 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::raw::PartitionReader;
 use client::{
     Admin, Bytes, ClientKind, Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, ErrorCode, IsolationLevel,
-    LATEST, PartitionReader, Producer, ProducerRecord, Properties, TopicPartition, boxed, list_offsets,
+    LATEST, Producer, ProducerRecord, Properties, TopicPartition, boxed, list_offsets,
 };
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep};

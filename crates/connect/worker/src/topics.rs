@@ -9,12 +9,12 @@ use crate::clients::{self, with_retries};
 /// A client that expects topics to be missing, and does not warn about them.
 pub fn cluster(admin: &Properties) -> Result<Cluster, Error> {
     let mut options = clients::cluster_options(admin)?;
-    options.config.warn = |text| {
+    options.warn = |text| {
         if !text.ends_with("UNKNOWN_TOPIC_OR_PARTITION") {
             clients::warn(text);
         }
     };
-    Ok(Cluster::with_options(options))
+    Ok(Cluster::new(options))
 }
 
 /// The settings with which a missing topic is created.

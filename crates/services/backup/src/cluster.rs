@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use client::{Cluster, Connection, EARLIEST, LATEST};
+use client::raw::Connection;
+use client::{Cluster, EARLIEST, LATEST};
 use futures_util::future::join_all;
 use metadata::image::MetadataImage;
 use protocol::extensions::cut::{self, Commits};

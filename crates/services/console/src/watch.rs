@@ -166,9 +166,9 @@ impl Watcher {
             .target
             .privileged_cluster()
             .unwrap_or_else(|| Err(ApiError::unauthorized("it requires authentication")))?;
-        let mut options = own.options().clone();
-        options.config.bootstrap_servers.extend(self.brokers.iter().cloned());
-        Ok(Cluster::with_options(options))
+        let mut options = own.config().clone();
+        options.bootstrap_servers.extend(self.brokers.iter().cloned());
+        Ok(Cluster::new(options))
     }
 
     async fn sample(&self, cluster: &Cluster) -> Result<Sample, String> {

@@ -83,7 +83,7 @@ impl From<Error> for ApiError {
                 ApiError::new(50302, format!("The cluster does not respond: {error}"))
             }
             Error::Unsupported(_) | Error::Unwritable(_) => ApiError::new(40002, error.to_string()),
-            Error::Config(_) | Error::Malformed(_) => ApiError::new(50002, error.to_string()),
+            _ => ApiError::new(50002, error.to_string()),
         }
     }
 }

@@ -78,14 +78,14 @@ impl Login {
 
     /// The brokers that are known by now are bootstrap servers too, because the configured ones may be down.
     pub fn own_connections(&self) -> Cluster {
-        let mut options = self.cluster.options().clone();
-        let servers = &mut options.config.bootstrap_servers;
+        let mut options = self.cluster.config().clone();
+        let servers = &mut options.bootstrap_servers;
         for address in self.cluster.metadata().brokers.values().map(client::Broker::address) {
             if !servers.contains(&address) {
                 servers.push(address);
             }
         }
-        Cluster::with_options(options)
+        Cluster::new(options)
     }
 }
 
@@ -190,12 +190,12 @@ async fn drop_when_idle(known: Known, login: Weak<Login>) {
 async fn connect(target: &Target, proof: Option<&Proof>) -> Result<Cluster, ApiError> {
     let options = target.options()?;
     let credentials = match proof {
-        None => return Ok(Cluster::with_options(options)),
+        None => return Ok(Cluster::new(options)),
         Some(Proof::Given(credentials)) => credentials,
         Some(Proof::Grant(grant)) => {
             let mut options = options;
             options.security = options.security.with_token_supplier(grant.supplier());
-            return connect_with_grant(grant, || Cluster::with_options(options.clone())).await;
+            return connect_with_grant(grant, || Cluster::new(options.clone())).await;
         }
     };
     for &mechanism in &target.mechanisms {
@@ -208,7 +208,7 @@ async fn connect(target: &Target, proof: Option<&Proof>) -> Result<Cluster, ApiE
         };
         let mut options = options.clone();
         options.security = security.map_err(|error| ApiError::unauthorized(error.to_string()))?;
-        let cluster = Cluster::with_options(options);
+        let cluster = Cluster::new(options);
         match cluster.any().await {
             Ok(_) => return Ok(cluster),
             Err(error) if is_refusal(&error) => {}

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ClientKind, ConsumerConfig, ConsumerOptions, Error, ProducerConfig, Properties};
+use client::{ClientKind, ConsumerConfig, Error, ProducerConfig, Properties};
 
 /// What one client cannot have for itself, besides the properties of connections.
 const NOT_PER_CLIENT: [&str; 7] = [
@@ -68,7 +68,7 @@ impl RestClients {
         }
         let mut in_group = clients.consumer.clone();
         in_group.insert("group.id".to_owned(), "any".to_owned());
-        ConsumerOptions::from_properties(&in_group)?;
+        ConsumerConfig::from_properties(&in_group)?;
         ProducerConfig::from_properties(&clients.producer)?;
         Ok(clients)
     }

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
-use client::{Cluster, ClusterOptions, Error, Properties};
+use client::{ClientConfig, Cluster, Error, Properties};
 use tokio::time::Instant;
 
 use crate::shared::Shared;
@@ -76,7 +76,7 @@ impl Target {
                         sasl.oauthbearer.token.endpoint.url";
             return Err(Error::Config(text.to_owned()));
         }
-        let bootstrap = ClusterOptions::from_properties(&properties)?.config.bootstrap_servers;
+        let bootstrap = ClientConfig::from_properties(&properties)?.bootstrap_servers;
         let (name, cluster_id, shared) = (name.to_owned(), OnceLock::new(), Shared::default());
         Ok(Target {
             name,
@@ -128,7 +128,7 @@ impl Target {
     }
 
     /// Reads the trust store each time, so that a new login follows a changed file.
-    pub(crate) fn options(&self) -> Result<ClusterOptions, Error> {
+    pub(crate) fn options(&self) -> Result<ClientConfig, Error> {
         options(&self.properties)
     }
 
@@ -139,13 +139,13 @@ impl Target {
             None if self.needs_login() => return None,
             None => Ok(self.properties.clone()),
         };
-        Some(properties.and_then(|it| options(&it)).map(Cluster::with_options).map_err(ApiError::from))
+        Some(properties.and_then(|it| options(&it)).map(Cluster::new).map_err(ApiError::from))
     }
 }
 
-fn options(properties: &Properties) -> Result<ClusterOptions, Error> {
-    let mut options = ClusterOptions::from_properties(properties)?;
-    let (config, lacks) = (&mut options.config, |key: &str| !properties.contains_key(key));
+fn options(properties: &Properties) -> Result<ClientConfig, Error> {
+    let mut config = ClientConfig::from_properties(properties)?;
+    let lacks = |key: &str| !properties.contains_key(key);
     // Callers get the errors, and must not be able to fill the log.
     config.warn = |_| ();
     if lacks("client.id") {
@@ -157,7 +157,7 @@ fn options(properties: &Properties) -> Result<ClusterOptions, Error> {
     if lacks("socket.connection.setup.timeout.ms") {
         config.connect_timeout = CONNECT_TIMEOUT;
     }
-    Ok(options)
+    Ok(config)
 }
 
 fn has_login(properties: &Properties) -> bool {

@@ -4,7 +4,8 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
-use client::{Connection, Error, ErrorCode, TopicPartition};
+use client::raw::Connection;
+use client::{Error, ErrorCode, TopicPartition};
 use futures_util::{StreamExt, stream};
 use protocol::messages::FetchRequest;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};

@@ -6,7 +6,8 @@ use std::fmt;
 use std::ops::Range;
 use std::time::{Duration, SystemTime};
 
-use client::{Admin, Connection, TopicPartition};
+use client::raw::Connection;
+use client::{Admin, TopicPartition};
 use mirror_rules::state::State;
 use mirror_rules::topic_configs::TIERING_ENABLE;
 use protocol::messages::DescribeLogDirsRequest;

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{Admin, Connection, NodeId, Properties, TopicPartition, Uuid};
+use client::raw::Connection;
+use client::{Admin, NodeId, Properties, TopicPartition, Uuid};
 use futures_util::future::join_all;
 use mirror_rules::state::{self, Change, Key, Phase, State, TopicEntry, Transition};
 use protocol::extensions::status;

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Cluster, Connection, Error, ErrorCode, NodeId, Str, TopicPartition};
+use client::raw::Connection;
+use client::{Cluster, Error, ErrorCode, NodeId, Str, TopicPartition};
 use futures_util::future::join_all;
 use mirror_rules::Position;
 use mirror_rules::command::{ACKS, Written};

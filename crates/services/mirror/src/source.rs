@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, Cluster, ClusterOptions, ErrorCode, TopicPartition};
+use client::{Admin, ClientConfig, Cluster, ErrorCode, TopicPartition};
 use protocol::messages::metadata_response::MetadataResponseTopic;
 use tokio::time::{Instant, sleep};
 
@@ -31,11 +31,11 @@ impl Source {
         // The command that has set these names has warned of them.
         client::remove_librdkafka_names(&mut properties);
         properties.entry("client.id".to_owned()).or_insert_with(|| crate::CLIENT_ID.to_owned());
-        let mut options = ClusterOptions::from_properties(&properties).map_err(Error::Source)?;
+        let mut options = ClientConfig::from_properties(&properties).map_err(Error::Source)?;
         // The mirror reports what lasts.
-        options.config.warn = |_| ();
+        options.warn = |_| ();
         Ok(Source {
-            admin: Admin::new(Cluster::with_options(options)),
+            admin: Admin::new(Cluster::new(options)),
             cluster_id: settings.source_cluster_id.clone(),
         })
     }

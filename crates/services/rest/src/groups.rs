@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use client::raw::{Connection, CoordinatorKind};
 use client::{
-    Cluster, Committed, Connection, CoordinatorKind, Error, ErrorCode, GroupDescription, GroupFilter, NodeId,
-    Str, TopicPartition, attempt,
+    Cluster, Committed, Error, ErrorCode, GroupDescription, GroupFilter, NodeId, Str, TopicPartition, attempt,
 };
 use cluster_view::brokers::Brokers;
 use cluster_view::coordinators::GROUPS;

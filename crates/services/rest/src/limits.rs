@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use client::{ConsumerOptions, Properties};
+use client::{ConsumerConfig, Properties};
 
 /// The size of a v2 request, and of one object in a v3 stream of records.
 pub const REQUEST_BYTES_MAX: usize = 8 << 20;
@@ -16,9 +16,8 @@ pub const FETCH_BYTES_MAX: i32 = 1 << 20;
 pub const UNPACKED_BYTES_MAX: usize = 16 << 20;
 
 /// Makes a consumer hold little: one response of each broker, and the records of one poll. `given` properties stay.
-pub fn limit_memory(options: &mut ConsumerOptions, given: &Properties) {
-    options.unpacked_bytes_max = UNPACKED_BYTES_MAX;
-    let config = &mut options.config;
+pub fn limit_memory(config: &mut ConsumerConfig, given: &Properties) {
+    config.unpacked_bytes_max = UNPACKED_BYTES_MAX;
     if !given.contains_key("fetch.max.bytes") {
         config.fetch_max_bytes = FETCH_BYTES_MAX;
     }

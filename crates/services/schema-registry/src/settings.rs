@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::http::Uri;
 use client::protocol::extensions::client_ids;
-use client::{ClientKind, ClusterOptions, Properties};
+use client::{ClientConfig, ClientKind, Properties};
 use schemas::Level;
 
 const DEFAULT_LISTENER: &str = "http://127.0.0.1:8081";
@@ -150,7 +150,7 @@ impl Settings {
         if !settings.client.contains_key("security.protocol") {
             settings.client = own_login.into_iter().chain(settings.client).collect();
         }
-        ClusterOptions::from_properties(&settings.client).map_err(|error| error.to_string())?;
+        ClientConfig::from_properties(&settings.client).map_err(|error| error.to_string())?;
         Ok(settings)
     }
 
@@ -200,7 +200,7 @@ impl Settings {
         let warnings = client::check_properties(&[ClientKind::Admin], &self.client)
             .map_err(|error| in_store(error.to_string()))?;
         self.warnings.extend(removed.into_iter().chain(warnings).map(in_store));
-        ClusterOptions::from_properties(&self.client).map_err(|error| in_store(error.to_string()))?;
+        ClientConfig::from_properties(&self.client).map_err(|error| in_store(error.to_string()))?;
         barnabas_http::translate_client_auth(&mut self.ssl);
         let has_tls = self.listeners.iter().any(|listener| listener.has_tls);
         if !has_tls && !self.ssl.is_empty() {

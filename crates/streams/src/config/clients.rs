@@ -1,7 +1,7 @@
 //! Sorts the properties of an application into those of its clients. As in Kafka, a key with a prefix such as
 //! `producer.` overrides the same key without one, and `main.consumer.` overrides `consumer.`.
 
-use client::{ClientKind, ClusterOptions, Properties, check_properties, property_names};
+use client::{ClientConfig, ClientKind, Properties, check_properties, property_names};
 
 use super::tables::FIXED;
 use crate::RunError;
@@ -77,11 +77,11 @@ impl Client {
         &self,
         all: &Properties,
         warnings: &mut Vec<String>,
-    ) -> Result<(Properties, ClusterOptions), RunError> {
+    ) -> Result<(Properties, ClientConfig), RunError> {
         let own = self.properties(all);
         warnings.extend(check_properties(&[self.kind], &own).map_err(refused)?);
-        let mut cluster = ClusterOptions::from_properties(&own).map_err(refused)?;
-        cluster.config.warn = crate::warnings::warn;
+        let mut cluster = ClientConfig::from_properties(&own).map_err(refused)?;
+        cluster.warn = crate::warnings::warn;
         Ok((own, cluster))
     }
 }

@@ -4,10 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use client::{
-    ClusterOptions, ConsumerConfig, ConsumerOptions, IsolationLevel, ProducerConfig, Properties,
-    TransactionalConfig,
-};
+use client::{ClientConfig, ConsumerConfig, IsolationLevel, ProducerConfig, Properties, TransactionalConfig};
 use settings::{Value, did_you_mean};
 use streams_state::StateOptions;
 use streams_topology::{ErrorHandler, TaskConfig, TimestampExtractor};
@@ -29,7 +26,7 @@ pub enum Protocol {
 
 /// The settings of one kind of consumer.
 pub struct Reading {
-    pub cluster: ClusterOptions,
+    pub cluster: ClientConfig,
     pub config: ConsumerConfig,
 }
 
@@ -54,8 +51,8 @@ pub struct Settings {
     pub main: Reading,
     pub restore: Reading,
     pub global: Reading,
-    pub admin_cluster: ClusterOptions,
-    pub producer_cluster: ClusterOptions,
+    pub admin_cluster: ClientConfig,
+    pub producer_cluster: ClientConfig,
     pub producer: ProducerConfig,
     /// Set with `exactly_once_v2`.
     pub transaction_timeout: Option<Duration>,
@@ -147,7 +144,7 @@ fn reading(
     warnings: &mut Vec<String>,
 ) -> Result<Reading, RunError> {
     let (own, cluster) = client.read(all, warnings)?;
-    let mut config = ConsumerOptions::from_properties(&own).map_err(refused)?.config;
+    let mut config = ConsumerConfig::from_properties(&own).map_err(refused)?;
     if is_exactly_once && config.isolation_level != IsolationLevel::ReadCommitted {
         config.isolation_level = IsolationLevel::ReadCommitted;
         warnings.extend(

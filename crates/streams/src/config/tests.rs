@@ -87,7 +87,7 @@ fn the_longest_prefix_wins() {
                  producer.request.timeout.ms=8000\ncache.max.bytes.buffering=0\nprocessing.guarantee=exactly_once_v2";
     let settings = config(lines).settings().unwrap();
     assert_eq!((settings.main.config.max_poll_records, settings.restore.config.max_poll_records), (3, 2));
-    let seconds = |cluster: &client::ClusterOptions| cluster.config.request_timeout.as_secs();
+    let seconds = |cluster: &client::ClientConfig| cluster.request_timeout.as_secs();
     assert_eq!((seconds(&settings.admin_cluster), seconds(&settings.producer_cluster)), (7, 8));
     assert_eq!((settings.state.cache_bytes, settings.commit_interval_ms), (0, 100));
     assert_eq!(settings.main.config.isolation_level, IsolationLevel::ReadCommitted);

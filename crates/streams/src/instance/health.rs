@@ -110,10 +110,10 @@ impl Shared {
 /// Runs until the instance ends.
 pub async fn watch(shared: Arc<Shared>) {
     let mut options = shared.settings.main.cluster.clone();
-    options.config.client_id = format!("{}-health", shared.client_id);
+    options.client_id = format!("{}-health", shared.client_id);
     // The other clients log the same failures.
-    options.config.warn = |_| ();
-    let mut probe = Probe { cluster: Cluster::with_options(options), brokers: Vec::new(), preferred: None };
+    options.warn = |_| ();
+    let mut probe = Probe { cluster: Cluster::new(options), brokers: Vec::new(), preferred: None };
     loop {
         let start = SystemTime::now();
         shared.on_probe(start, probe.run().await);

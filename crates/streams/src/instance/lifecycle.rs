@@ -134,7 +134,7 @@ impl Shared {
             };
             if matches!(failure, Some((_, Reaction::ReplaceThread))) {
                 // An error that comes again at once must not keep a core and the brokers busy.
-                std::thread::sleep(shared.settings.main.cluster.config.retry_backoff);
+                std::thread::sleep(shared.settings.main.cluster.retry_backoff);
             }
             shared.on_thread_end(number, failure, own.must_stop.load(Ordering::Acquire));
         })?;

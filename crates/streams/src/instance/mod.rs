@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Condvar, Mutex};
 
-use client::{Cluster, ClusterOptions, OffsetReset, boxed};
+use client::{ClientConfig, Cluster, OffsetReset, boxed};
 use streams_state::State;
 use streams_topology::{Plan, Task, TaskConfig, Topology};
 use tokio::runtime::Handle;
@@ -76,14 +76,14 @@ impl Shared {
         }
         let state = open_state(&settings)?;
         let profile = profile(&settings, state.process_id());
-        let client_id = match settings.admin_cluster.config.client_id.as_str() {
+        let client_id = match settings.admin_cluster.client_id.as_str() {
             "" => format!("{}-{}", settings.application_id, profile.process_name()),
             given => given.to_owned(),
         };
         let mut admin = settings.admin_cluster.clone();
-        admin.config.client_id = format!("{client_id}-admin");
+        admin.client_id = format!("{client_id}-admin");
         let mut sinks = settings.producer_cluster.clone();
-        sinks.config.client_id = format!("{client_id}-producer");
+        sinks.client_id = format!("{client_id}-producer");
         let (background, life) = Life::with_background_thread()?;
         let shared = Arc::new(Shared {
             client_id,
@@ -91,8 +91,8 @@ impl Shared {
             topics: Arc::new(topics),
             task_config: Arc::new(settings.task.clone()),
             background,
-            admin: Cluster::with_options(admin),
-            sinks: Cluster::with_options(sinks),
+            admin: Cluster::new(admin),
+            sinks: Cluster::new(sinks),
             listeners: config.listeners.clone(),
             state: Mutex::new(Some(state)),
             claims: Arc::default(),
@@ -125,9 +125,9 @@ impl Shared {
     }
 
     /// The settings of one of a thread's clients, with the client id that Kafka's library gives it.
-    pub fn client_of(&self, options: &ClusterOptions, thread: usize, role: &str) -> ClusterOptions {
+    pub fn client_of(&self, options: &ClientConfig, thread: usize, role: &str) -> ClientConfig {
         let mut options = options.clone();
-        options.config.client_id = format!("{}-{role}", self.thread_name(thread));
+        options.client_id = format!("{}-{role}", self.thread_name(thread));
         options
     }
 
@@ -214,6 +214,6 @@ fn profile(settings: &Settings, process_id: [u8; 16]) -> Profile {
         rebalance_timeout_ms: short_millis(consumer.max_poll_interval),
         session_timeout_ms: short_millis(consumer.session_timeout),
         heartbeat_interval_ms: millis(consumer.heartbeat_interval),
-        retry_backoff_ms: millis(settings.main.cluster.config.retry_backoff),
+        retry_backoff_ms: millis(settings.main.cluster.retry_backoff),
     }
 }

@@ -23,7 +23,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use client::{Cluster, GroupOffsets, PartitionReader, TopicPartition, boxed};
+use client::raw::{GroupOffsets, PartitionReader};
+use client::{Cluster, TopicPartition, boxed};
 
 use self::tasks::Slot;
 pub use self::tasks::feed;
@@ -103,8 +104,7 @@ pub fn run(shared: &Arc<Shared>, number: usize, control: &Control) -> Option<(Ru
             control.link.thread.wait_until(i64::MAX).await;
         }
         control.link.handover().alive_at_ms = now_ms();
-        let cluster =
-            Cluster::with_options(shared.client_of(&shared.settings.main.cluster, number, "consumer"));
+        let cluster = Cluster::new(shared.client_of(&shared.settings.main.cluster, number, "consumer"));
         let running =
             member::run(Arc::clone(shared), Arc::clone(&control.link), shared.profile_of(number), cluster);
         let (ended, end) = std::sync::mpsc::channel::<()>();
@@ -123,8 +123,7 @@ pub fn run(shared: &Arc<Shared>, number: usize, control: &Control) -> Option<(Ru
         handover.ending = Some(if is_for_all { Ending::ShutDownApplication } else { Ending::Leave })
     });
     // If the coordinator does not answer, it removes the member when its session expires.
-    let time_limit =
-        if is_for_all { shared.settings.main.cluster.config.request_timeout } else { LEAVE_TIME_MAX };
+    let time_limit = if is_for_all { shared.settings.main.cluster.request_timeout } else { LEAVE_TIME_MAX };
     member.map(|end| end.recv_timeout(time_limit));
     failure
 }
@@ -132,9 +131,9 @@ pub fn run(shared: &Arc<Shared>, number: usize, control: &Control) -> Option<(Ru
 impl Thread {
     fn new(shared: &Arc<Shared>, number: usize, link: &Arc<Link>) -> Thread {
         let settings = &shared.settings;
-        let cluster = Cluster::with_options(shared.client_of(&settings.main.cluster, number, "consumer"));
+        let cluster = Cluster::new(shared.client_of(&settings.main.cluster, number, "consumer"));
         let of_restore =
-            Cluster::with_options(shared.client_of(&settings.restore.cluster, number, "restore-consumer"));
+            Cluster::new(shared.client_of(&settings.restore.cluster, number, "restore-consumer"));
         let (now, backoff_ms) = (now_ms(), millis(cluster.config().retry_backoff));
         Thread {
             shared: Arc::clone(shared),

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use client::{Cluster, Committed, EARLIEST, Error, GroupOffsets, LATEST, OffsetReset, TopicPartition, Uuid};
+use client::raw::GroupOffsets;
+use client::{Cluster, Committed, EARLIEST, Error, LATEST, OffsetReset, TopicPartition, Uuid};
 use streams_topology::Input;
 
 use crate::instance::Shared;

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{PartitionReader, TopicPartition, Uuid};
+use client::raw::PartitionReader;
+use client::{TopicPartition, Uuid};
 
 use super::Thread;
 use super::tasks::{Phase, Slot};

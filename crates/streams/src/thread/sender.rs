@@ -4,9 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{
-    BatchCompletion, Cluster, ClusterOptions, Committed, Error, GroupMetadata, Producer, ProducerBatch,
-};
+use client::raw::{BatchCompletion, ProducerBatch};
+use client::{ClientConfig, Cluster, Committed, Error, GroupMetadata, Producer};
 use client::{ProducerConfig, TopicPartition, TransactionError, TransactionalConfig, TransactionalProducer};
 use tokio::sync::{mpsc, oneshot};
 
@@ -24,11 +23,11 @@ pub enum Command {
 
 /// Ends when the commands have ended and every batch has an outcome.
 pub async fn send_at_least_once(
-    cluster: ClusterOptions,
+    cluster: ClientConfig,
     config: ProducerConfig,
     mut commands: Commands,
 ) -> Result<(), Error> {
-    let producer = Producer::new(Cluster::with_options(cluster), config);
+    let producer = Producer::new(Cluster::new(cluster), config);
     let mut outcome = Ok(());
     while outcome.is_ok()
         && let Some(Command::Send(batch, completion)) = commands.recv().await
@@ -41,7 +40,7 @@ pub async fn send_at_least_once(
 
 /// The start fences the thread's previous producer, and ends its transaction.
 pub async fn send_exactly_once(
-    cluster: ClusterOptions,
+    cluster: ClientConfig,
     config: TransactionalConfig,
     commands: Commands,
 ) -> Result<(), Error> {

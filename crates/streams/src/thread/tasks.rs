@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::task::Waker;
 
-use client::{PartitionReader, TopicPartition};
+use client::TopicPartition;
+use client::raw::PartitionReader;
 use streams_topology::{Input, Task};
 
 use super::offsets::{Answer, Question};

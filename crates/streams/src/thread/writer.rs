@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use client::{
-    BatchOutcome, ErrorCode, GroupMetadata, Header, ProducerBatch, ProducerRecord, TopicPartition, boxed,
-};
+use client::raw::{BatchOutcome, ProducerBatch};
 use client::{Cluster, TransactionalConfig, partition_of_key};
+use client::{ErrorCode, GroupMetadata, Header, ProducerRecord, TopicPartition, boxed};
 use foldhash::HashMap;
 use streams_topology::{Outlet, Output, Partitions, Response, Task};
 use tokio::sync::{mpsc, oneshot};
@@ -182,7 +181,7 @@ impl Writer {
             let ask = || lookups::sink_partitions(&shared.sinks, &name);
             let _ = sender.send(lookups::retrying(shared.settings.producer.max_block, ask).await);
         }));
-        let ended = || Err(client::Error::Disconnected("the instance has ended".to_owned()));
+        let ended = || Err(client::Error::Disconnected("the instance has ended".into()));
         let count = receiver
             .recv()
             .unwrap_or_else(|_| ended())

@@ -65,9 +65,9 @@ pub async fn compare_passwords(
             let Some(stored) = existing.get_mut(id).and_then(|user| user.fields.get_mut(mechanism)) else {
                 continue;
             };
-            let mut options = admin.cluster.options().clone();
+            let mut options = admin.cluster.config().clone();
             options.security = options.security.with_password(mechanism, &id.name(), password)?;
-            match Cluster::with_options(options).any().await {
+            match Cluster::new(options).any().await {
                 Ok(_) => stored.clone_from(password),
                 // No password in a file is empty, so this differs from it.
                 Err(Error::Broker(ErrorCode::SaslAuthenticationFailed, _)) => stored.clear(),

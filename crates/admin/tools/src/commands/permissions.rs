@@ -3,7 +3,8 @@
 
 use client::messages::metadata_request::MetadataRequestTopic;
 use client::messages::{DescribeClusterRequest, DescribeGroupsRequest, MetadataRequest};
-use client::{AclOperation, Admin, CoordinatorKind, Error};
+use client::raw::CoordinatorKind;
+use client::{AclOperation, Admin, Error};
 use cluster_jobs::permissions::allows;
 use cluster_view::ask_at_most;
 use cluster_view::layout::Layout;

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use client::{Consumer, ConsumerOptions, ConsumerRecord, IsolationLevel, LATEST, Properties, TopicPartition};
+use client::{Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, LATEST, Properties, TopicPartition};
 use record_view::{MAX_TIMESTAMP, Peak, TimeRange, Timeline, Turns};
 
 use super::topics::Topics;
@@ -92,7 +92,7 @@ impl Reader {
         ranges: &mut Ranges,
     ) -> Result<Vec<(TopicPartition, i64)>, ToolExit> {
         let mut shortened = Vec::new();
-        let isolation = ConsumerOptions::from_properties(&self.properties)?.config.isolation_level;
+        let isolation = ConsumerConfig::from_properties(&self.properties)?.isolation_level;
         let wanted: Vec<_> = ranges.keys().map(|partition| (partition.clone(), LATEST)).collect();
         for (partition, listed) in client::list_offsets(&self.admin.cluster, isolation, &wanted).await {
             if let Some(range) = ranges.get_mut(&partition) {
@@ -137,8 +137,8 @@ impl Reader {
     ) -> Result<(), ToolExit> {
         ranges.retain(|_, range| !range.is_empty());
         let options = connecting::consumer_options(&self.properties)?;
-        let reads_leaders = options.config.client_rack.is_empty();
-        let mut consumer = Consumer::with_options(connecting::logging_cluster(&self.properties)?, options);
+        let reads_leaders = options.client_rack.is_empty();
+        let mut consumer = Consumer::new(connecting::logging_cluster(&self.properties)?, options);
         consumer.assign(ranges.keys().cloned());
         for (partition, range) in &ranges {
             consumer.seek(partition, range.start);

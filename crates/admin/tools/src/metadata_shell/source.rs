@@ -2,7 +2,8 @@
 //! is followed as an observer.
 
 use bytes::{Bytes, BytesMut};
-use client::{Connection, Error};
+use client::Error;
+use client::raw::Connection;
 use metadata::image::{Loader, MetadataImage};
 use protocol::Str;
 use protocol::messages::describe_quorum_request::{PartitionData, TopicData};
@@ -180,7 +181,7 @@ impl Leader {
         let node = response.nodes.iter().find(|node| node.node_id == log.leader_id);
         let listener = node.and_then(|node| node.listeners.first());
         let listener = listener.ok_or_else(|| {
-            Error::Disconnected(format!("the address of controller {} is unknown", log.leader_id))
+            Error::Disconnected(format!("the address of controller {} is unknown", log.leader_id).into())
         })?;
         let host = match listener.host.contains(':') {
             true => format!("[{}]", listener.host),

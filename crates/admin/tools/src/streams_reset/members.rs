@@ -1,6 +1,7 @@
 //! Makes sure that the application's group has no members, whichever protocol the group uses.
 
-use client::{CoordinatorKind, Error};
+use client::Error;
+use client::raw::CoordinatorKind;
 use protocol::ErrorCode;
 use protocol::messages::leave_group_request::MemberIdentity;
 use protocol::messages::{LeaveGroupRequest, StreamsGroupHeartbeatRequest};

@@ -9,7 +9,7 @@ mod topics;
 use std::collections::BTreeSet;
 use std::process::ExitCode;
 
-use client::{ClientKind, Cluster, ConsumerOptions, OffsetReset, Properties};
+use client::{ClientKind, Cluster, ConsumerConfig, OffsetReset, Properties};
 
 use self::options::Reset;
 use crate::ToolExit;
@@ -73,6 +73,6 @@ fn cluster(parsed: &Parsed) -> Result<(Cluster, OffsetReset), ToolExit> {
     let servers = parsed.value("bootstrap-server")?.map(String::from);
     let servers = servers.or_else(|| connecting::configured_servers(file));
     properties.insert("bootstrap.servers".to_owned(), servers.unwrap_or_else(|| DEFAULT_SERVER.to_owned()));
-    let without_offset = ConsumerOptions::from_properties(&of_consumer)?.config.offset_reset;
+    let without_offset = ConsumerConfig::from_properties(&of_consumer)?.offset_reset;
     Ok((connecting::admin_cluster(&properties)?, without_offset))
 }

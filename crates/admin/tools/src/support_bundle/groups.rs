@@ -3,7 +3,8 @@
 
 use std::time::Duration;
 
-use client::{Connection, Error, GroupDescription, GroupFilter, MemberDescription, Str, attempt};
+use client::raw::Connection;
+use client::{Error, GroupDescription, GroupFilter, MemberDescription, Str, attempt};
 use serde_json::{Map, Value, json};
 use tokio::time::{Instant, timeout_at};
 

@@ -5,7 +5,8 @@ use client::messages::describe_configs_response::DescribeConfigsResult;
 use client::messages::{
     DescribeClientQuotasRequest, DescribeConfigsRequest, DescribeConfigsResponse, MetadataRequest,
 };
-use client::{Connection, Error, ErrorCode, Str};
+use client::raw::Connection;
+use client::{Error, ErrorCode, Str};
 use cluster_jobs::clients::report;
 use cluster_view::configs::BATCH_TOPICS;
 use cluster_view::controller;

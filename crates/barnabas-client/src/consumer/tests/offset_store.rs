@@ -15,8 +15,8 @@ async fn reading(
     config: ConsumerConfig,
 ) -> (Consumer, OffsetStore, Vec<ConsumerRecord>) {
     produce_batch(broker, &["a", "b", "c", "d"]).await;
-    let options = ConsumerOptions { auto_offset_store: false, ..config.into() };
-    let mut consumer = Consumer::with_options(broker.cluster(), options);
+    let options = ConsumerConfig { auto_offset_store: false, ..config };
+    let mut consumer = Consumer::new(broker.cluster(), options);
     let store = consumer.offset_store().unwrap();
     store.commit().await.unwrap();
     consumer.subscribe(vec!["t".to_owned()]).unwrap();
@@ -197,8 +197,8 @@ async fn forgotten_records_get_warnings_and_limit_the_reading() {
     let warn = |text: &str| WARNINGS.lock().unwrap().push(text.to_owned());
     let cluster = Cluster::new(ClientConfig { warn, ..broker.cluster().config().clone() });
     let config = ConsumerConfig { max_poll_interval: Duration::ZERO, ..config(Assignor::Range) };
-    let options = ConsumerOptions { auto_offset_store: false, ..config.into() };
-    let mut consumer = Consumer::with_options(cluster, options);
+    let options = ConsumerConfig { auto_offset_store: false, ..config };
+    let mut consumer = Consumer::new(cluster, options);
     let store = consumer.offset_store().unwrap();
     consumer.assign([partition()]);
     let mut forgotten = Vec::new();

@@ -30,11 +30,11 @@ async fn member(
         }
         return Box::new(consumer);
     }
-    let mut options = ConsumerOptions::from(ConsumerConfig { max_poll_interval, ..config(Assignor::Range) });
+    let mut options = ConsumerConfig { max_poll_interval, ..config(Assignor::Range) };
     if heartbeat == ApiKey::ConsumerGroupHeartbeat {
         options.group_protocol = GroupProtocol::Consumer;
     }
-    let mut consumer = Consumer::with_options(cluster, options);
+    let mut consumer = Consumer::new(cluster, options);
     consumer.subscribe(topics).unwrap();
     poll_until(&mut consumer, |_| broker.state().count(heartbeat) > 0).await;
     Box::new(consumer)
@@ -58,7 +58,7 @@ async fn a_blocked_runtime_stops_neither_heartbeats_nor_leaving() {
         let broker = TestBroker::start();
         let cluster = broker.cluster();
         // These connections belong to the blocked runtime.
-        cluster.coordinator(crate::CoordinatorKind::Group, "g").await.unwrap();
+        cluster.coordinator(crate::raw::CoordinatorKind::Group, "g").await.unwrap();
         let member = member(&broker, cluster, heartbeat, TIMEOUT).await;
         let before = broker.state().count(heartbeat);
         block_until(|| broker.state().count(heartbeat) > before + 2);

@@ -3,7 +3,7 @@
 use protocol::messages::MetadataRequest;
 
 use super::*;
-use crate::Connection;
+use crate::raw::Connection;
 
 fn unlimited(broker: &TestBroker) -> (ClientConfig, ProducerConfig) {
     let client = ClientConfig {

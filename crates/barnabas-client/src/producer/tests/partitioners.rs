@@ -48,6 +48,7 @@ async fn the_property_reaches_every_kind_of_producer() {
     let mut properties = parse_properties(text.as_bytes()).unwrap();
     for producer in [
         Producer::from_properties(broker.cluster(), &properties).unwrap(),
+        Producer::new(broker.cluster(), ProducerConfig::from_properties(&properties).unwrap()),
         Producer::new(Cluster::from_properties(&properties).unwrap(), ProducerConfig::default()),
     ] {
         drop(producer.send(record("").key("a")).await.unwrap());
@@ -60,7 +61,7 @@ async fn the_property_reaches_every_kind_of_producer() {
     drop(transaction.send(record("").key("a")).await.unwrap());
     // The test broker notes the partition, and then refuses all but the first.
     transaction.flush().await.unwrap_err();
-    assert_eq!(broker.state().produced, [10; 3]);
+    assert_eq!(broker.state().produced, [10; 4]);
 }
 
 #[tokio::test]

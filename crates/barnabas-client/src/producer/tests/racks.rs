@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::{ClusterOptions, ConsumerConfig, parse_properties};
+use crate::{ConsumerConfig, parse_properties};
 
 const IN_RACK_2: &str = "partitioner.rack.aware=true\nclient.rack=rack-2 \n";
 
@@ -76,9 +76,9 @@ async fn a_transactional_producer_takes_the_rack_from_its_properties() {
 #[tokio::test]
 async fn the_cycle_visits_each_partition_of_the_rack_once() {
     let brokers = TestBroker::pair();
-    let mut options = ClusterOptions::from_properties(&properties(IN_RACK_2)).unwrap();
-    options.config = brokers[0].cluster().config().clone();
-    let cluster = Cluster::with_options(options);
+    let mut config = brokers[0].cluster().config().clone();
+    config.read_rack(&properties(IN_RACK_2)).unwrap();
+    let cluster = Cluster::new(config);
     let random = Random::seeded(1123);
     for _ in 0..50 {
         let leaders: Vec<i32> = (0..8).map(|_| [-1, 1, 2][random.below(3)]).collect();
@@ -102,7 +102,6 @@ async fn a_rack_without_effect_gets_one_warning() {
     for (text, expected) in [
         ("partitioner.rack.aware=true\nclient.rack=rack-1", None),
         (IN_RACK_2, Some("the brokers are in rack-1.")),
-        ("partitioner.rack.aware=true", Some("without client.rack")),
         ("client.rack=rack-1", Some("without partitioner.rack.aware=true")),
         (
             "partitioner.rack.aware=true\nclient.rack=rack-1\npartitioner.class=RoundRobinPartitioner",
@@ -118,6 +117,18 @@ async fn a_rack_without_effect_gets_one_warning() {
         assert_eq!(warnings.len(), usize::from(expected.is_some()), "{text}: {warnings:?}");
         assert!(expected.is_none_or(|part| warnings[0].contains(part)), "{text}: {warnings:?}");
     }
+}
+
+#[tokio::test]
+async fn a_rack_aware_producer_needs_a_rack() {
+    let broker = TestBroker::start();
+    let given = properties("partitioner.rack.aware=true");
+    let refused = Producer::from_properties(broker.cluster(), &given).unwrap_err();
+    for error in [refused, ProducerConfig::from_properties(&given).unwrap_err()] {
+        assert!(error.to_string().contains("needs client.rack"), "{error}");
+    }
+    let in_rack = ClientConfig { client_rack: "rack-1".to_owned(), ..broker.cluster().config().clone() };
+    Producer::from_properties(Cluster::new(in_rack), &given).unwrap();
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::config::{RACK, RACK_AWARE};
 use crate::properties::{PropertyReader, resolved};
-use crate::{Acks, ClientKind, Error, Partitioner, ProducerConfig, Properties, check_properties};
+use crate::{Acks, ClientKind, Error, ProducerConfig, Properties, check_properties};
 
 /// The settings of a `TransactionalProducer`.
 ///
@@ -23,12 +23,10 @@ pub struct TransactionalConfig {
     /// The settings of the underlying producer. `max_block` also limits the time for each coordinator request,
     /// including its retries.
     pub producer: ProducerConfig,
-    /// Replaces the partitioner of the `ClusterOptions`.
-    pub partitioner: Option<Partitioner>,
     /// Warnings of `from_properties` about properties that have no effect. `TransactionalProducer::init` passes them to
     /// `ClientConfig::warn`.
     pub warnings: Vec<String>,
-    /// The properties that override the rack of the `ClusterOptions`.
+    /// The properties that override the rack of the `ClientConfig`.
     pub(super) rack: Properties,
 }
 
@@ -39,7 +37,6 @@ impl TransactionalConfig {
             transactional_id: transactional_id.into(),
             transaction_timeout: Duration::from_secs(60),
             producer: ProducerConfig::default(),
-            partitioner: None,
             warnings: Vec::new(),
             rack: Properties::new(),
         }
@@ -54,7 +51,6 @@ impl TransactionalConfig {
         let reader = PropertyReader(&properties);
         reader.text("transactional.id", &mut config.transactional_id);
         reader.duration("transaction.timeout.ms", &mut config.transaction_timeout)?;
-        config.partitioner = Partitioner::from_properties(&properties)?;
         for key in [RACK, RACK_AWARE] {
             config.rack.extend(properties.get(key).map(|value| (key.to_owned(), value.clone())));
         }

@@ -6,7 +6,8 @@ use std::sync::{Arc, OnceLock};
 use protocol::Str;
 use tokio::sync::{Notify, watch};
 
-use crate::{BatchCompletion, BatchOutcome, Completion, Error};
+use crate::raw::{BatchCompletion, BatchOutcome};
+use crate::{Completion, Error};
 
 /// The transaction protocol, which depends on `transaction.version`. Brokers infer from the request versions which
 /// protocol a producer is using.

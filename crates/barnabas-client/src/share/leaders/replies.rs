@@ -8,8 +8,9 @@ use tokio::time::Instant;
 use types::{NodeId, TopicIdPartition};
 
 use super::{Buffered, Leaders};
+use crate::Error;
+use crate::raw::Connection;
 use crate::share::held::Source;
-use crate::{Connection, Error};
 
 pub enum Reply {
     Connected(Connection),

@@ -7,8 +7,8 @@ use client::messages::delete_acls_request::DeleteAclsFilter;
 use client::messages::{ConsumerGroupDescribeRequest, DeleteAclsRequest, DescribeGroupsRequest};
 use client::protocol::Response;
 use client::{
-    ClientConfig, Cluster, Consumer, ConsumerConfig, ConsumerOptions, Error, ErrorCode, GroupProtocol,
-    OffsetReset, Producer, ProducerConfig, ProducerRecord, TopicPartition,
+    ClientConfig, Cluster, Consumer, ConsumerConfig, Error, ErrorCode, GroupProtocol, OffsetReset, Producer,
+    ProducerConfig, ProducerRecord, TopicPartition,
 };
 use metadata::acl::{self, ALLOW, ANY, LITERAL};
 
@@ -118,11 +118,10 @@ impl Case<'_> {
             auto_commit: false,
             offset_reset: OffsetReset::Earliest,
             fetch_max_wait: TICK,
+            group_protocol: self.protocol,
             ..Default::default()
         };
-        let mut options = ConsumerOptions::from(config);
-        options.group_protocol = self.protocol;
-        Consumer::with_options(self.cluster(), options)
+        Consumer::new(self.cluster(), config)
     }
 
     fn assigned(&self) -> Consumer {

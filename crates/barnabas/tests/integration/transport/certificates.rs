@@ -19,7 +19,7 @@ fn write_store(path: &Path, authority: &Authority, subject: &str, validity: Vali
     fs::write(path, authority.issue(subject, &["127.0.0.1"], validity).unwrap().key_store_pem()).unwrap();
 }
 
-async fn connect(port: u16, authority: &Authority) -> Result<client::Connection, client::Error> {
+async fn connect(port: u16, authority: &Authority) -> Result<client::raw::Connection, client::Error> {
     let cluster = cluster(&[port], with(authority.properties(), &[("security.protocol", "SSL")]));
     cluster.connect(&format!("127.0.0.1:{port}")).await
 }

@@ -75,9 +75,9 @@ impl Three {
     /// Asks every broker, because one may not know yet that another has left.
     async fn until_in_sync(&self, cluster: &Cluster) {
         for port in self.ports {
-            let mut options = cluster.options().clone();
-            options.config.bootstrap_servers = vec![format!("127.0.0.1:{port}")];
-            let admin = Admin::new(Cluster::with_options(options));
+            let mut options = cluster.config().clone();
+            options.bootstrap_servers = vec![format!("127.0.0.1:{port}")];
+            let admin = Admin::new(Cluster::new(options));
             let is_in_sync = async || {
                 let Ok(answer) = admin.metadata(Some(&["events"])).await else { return false };
                 let partitions = answer.topics.iter().flat_map(|topic| &topic.partitions);

@@ -148,7 +148,7 @@ pub struct Writer {
 impl Writer {
     pub fn start(cluster: &Cluster) -> Writer {
         // A producer closes its connection when the leader moves, which would fail the test's other requests.
-        let cluster = Cluster::with_options(cluster.options().clone());
+        let cluster = Cluster::new(cluster.config().clone());
         let producer = Producer::new(cluster, ProducerConfig::default());
         let is_stopped = Arc::new(AtomicBool::new(false));
         let stop = Arc::clone(&is_stopped);

@@ -6,7 +6,8 @@ use std::sync::{MutexGuard, PoisonError};
 
 use client::messages::leave_group_request::MemberIdentity;
 use client::messages::{HeartbeatRequest, LeaveGroupRequest};
-use client::{ApiKey, Connection, ErrorCode, Str};
+use client::raw::Connection;
+use client::{ApiKey, ErrorCode, Str};
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::Group;

@@ -185,7 +185,7 @@ async fn exactly_once_survives_fewer_tasks_and_the_death_of_the_leader() {
     check_counts(&node, "once").await;
 
     // This producer stands for a third task that a cut-off worker still runs. Only the leader can fence it.
-    let options = node.cluster().await.options().clone();
+    let options = node.cluster().await.config().clone();
     let mut zombie =
         TransactionalProducer::init(options, TransactionalConfig::new("workers-once-2")).await.unwrap();
     put(2).await;

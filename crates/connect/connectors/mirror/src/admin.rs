@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{
-    Admin, Committed, CoordinatorKind, Error, ErrorCode, GroupFilter, NodeId, Properties, TopicPartition,
-    attempt,
-};
+use client::raw::CoordinatorKind;
+use client::{Admin, Committed, Error, ErrorCode, GroupFilter, NodeId, Properties, TopicPartition, attempt};
 use connect_worker::{NewTopic, topic_failure};
 use futures_util::{StreamExt, stream};
 

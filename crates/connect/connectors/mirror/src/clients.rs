@@ -2,7 +2,7 @@
 //! `consumer.*`, then `source.consumer.*`, and likewise for the target and the other kinds of client.
 
 use client::{
-    Admin, ClientKind, Cluster, ConsumerOptions, NodeId, Producer, ProducerConfig, check_properties,
+    Admin, ClientKind, Cluster, ConsumerConfig, NodeId, Producer, ProducerConfig, check_properties,
 };
 use connect_api::{Config, ConfigError, Error, Health, Properties, Result};
 use futures_util::future::try_join_all;
@@ -103,7 +103,7 @@ impl Side {
             )));
         }
         let parsed = match kind {
-            ClientKind::Consumer => ConsumerOptions::from_properties(settings).map(drop),
+            ClientKind::Consumer => ConsumerConfig::from_properties(settings).map(drop),
             ClientKind::Producer => ProducerConfig::from_properties(settings).map(drop),
             ClientKind::Admin => Ok(()),
         };
@@ -175,11 +175,11 @@ impl Side {
     }
 
     /// The cluster and the options for a consumer. It belongs to no group, and it creates no topic.
-    pub fn consumer_parts(self, config: &Config, role: &str) -> Result<(Cluster, ConsumerOptions)> {
+    pub fn consumer_parts(self, config: &Config, role: &str) -> Result<(Cluster, ConsumerConfig)> {
         let settings = self.settings(config, ClientKind::Consumer);
         let cluster = self.cluster(config, ClientKind::Consumer, &settings, role)?;
-        let mut options = ConsumerOptions::from_properties(&settings)?;
-        (options.config.group_id, options.config.allow_auto_create_topics) = (None, false);
+        let mut options = ConsumerConfig::from_properties(&settings)?;
+        (options.group_id, options.allow_auto_create_topics) = (None, false);
         Ok((cluster, options))
     }
 }

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use client::raw::PartitionReader;
 use client::{
-    ClientKind, Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, IsolationLevel, LATEST, PartitionReader,
-    TopicPartition, list_offsets,
+    ClientKind, Cluster, ConsumerConfig, ConsumerRecord, EARLIEST, IsolationLevel, LATEST, TopicPartition,
+    list_offsets,
 };
 use connect_api::{ConfigError, Health, Loss, Origin, Result};
 use futures_util::future::try_join_all;

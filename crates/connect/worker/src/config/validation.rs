@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use client::{ClientKind, ConsumerOptions, ProducerConfig, Properties, check_properties};
+use client::{ClientKind, ConsumerConfig, ProducerConfig, Properties, check_properties};
 use connect_api::{CheckedKey, Config, ConfigDef, ConfigError, ConfigType, Key, Role};
 use serde_json::Value;
 use tokio::task::coop::consume_budget;
@@ -184,7 +184,7 @@ fn check_together(config: &Unchecked, kind: ClientKind) -> Result<(), Error> {
         ClientKind::Producer => {
             ProducerConfig::from_properties(&clients::with_producer_defaults(properties))?;
         }
-        ClientKind::Consumer => drop(ConsumerOptions::from_properties(&properties)?),
+        ClientKind::Consumer => drop(ConsumerConfig::from_properties(&properties)?),
         _ => drop(check_properties(&[kind], &properties)?),
     }
     Ok(())

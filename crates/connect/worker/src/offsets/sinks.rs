@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{
-    ClientKind, Cluster, Committed, Connection, CoordinatorKind, ErrorCode, GroupMetadata, GroupOffsets,
-    TopicPartition, attempt,
-};
+use client::raw::{Connection, CoordinatorKind, GroupOffsets};
+use client::{ClientKind, Cluster, Committed, ErrorCode, GroupMetadata, TopicPartition, attempt};
 use connect_api::{SinkOffsetChanges, SinkOffsets};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};

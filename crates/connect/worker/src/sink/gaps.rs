@@ -6,9 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use client::raw::{LogEvents, PositionReset};
 use client::{
-    Admin, Cluster, Committed, EARLIEST, Error, IsolationLevel, LATEST, LogEvents, OffsetReset,
-    PositionReset, TopicPartition, list_offsets,
+    Admin, Cluster, Committed, EARLIEST, Error, IsolationLevel, LATEST, OffsetReset, TopicPartition,
+    list_offsets,
 };
 use connect_api::{Health, Record, Schema, SinkOffsets, refusal};
 use tokio::time::{Instant, timeout};

@@ -18,7 +18,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use client::{
-    ClientKind, Cluster, Consumer, ConsumerOptions, ConsumerRecord, IsolationLevel, OffsetReset, Pattern,
+    ClientKind, Cluster, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset, Pattern,
     Rebalance, TopicPartition,
 };
 use connect_api::erased::AnySinkTask;
@@ -144,11 +144,11 @@ fn subscribe(run: &TaskRun<'_>) -> Result<Subscription> {
             .entry("metadata.max.age.ms".to_owned())
             .or_insert_with(|| NEW_TOPICS_INTERVAL_MS.to_owned());
     }
-    let options = ConsumerOptions::from_properties(&properties)?;
-    let heartbeat_interval = options.config.heartbeat_interval;
-    let offset_reset = has_offset_reset.then_some(options.config.offset_reset);
-    let reads_committed = options.config.isolation_level == IsolationLevel::ReadCommitted;
-    let mut consumer = Consumer::with_options(clients::cluster(&properties)?, options);
+    let options = ConsumerConfig::from_properties(&properties)?;
+    let heartbeat_interval = options.heartbeat_interval;
+    let offset_reset = has_offset_reset.then_some(options.offset_reset);
+    let reads_committed = options.isolation_level == IsolationLevel::ReadCommitted;
+    let mut consumer = Consumer::new(clients::cluster(&properties)?, options);
     let topics = match config.common.list("topics") {
         [] => {
             let regex = Regex::new(config.common.string("topics.regex"))?;

@@ -9,7 +9,8 @@ use std::time::Duration;
 use client::messages::describe_groups_response::DescribedGroup;
 use client::messages::leave_group_request::MemberIdentity;
 use client::messages::{DescribeGroupsRequest, LeaveGroupRequest};
-use client::{Cluster, CoordinatorKind, Error};
+use client::raw::CoordinatorKind;
+use client::{Cluster, Error};
 use tokio::time::{sleep, timeout};
 
 /// The time limit of the first request, which holds up the task's start.

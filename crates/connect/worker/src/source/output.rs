@@ -5,9 +5,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use client::raw::{BatchCompletion, BatchOutcome, ProducerBatch};
 use client::{
-    BatchCompletion, BatchOutcome, ClientKind, Cluster, ErrorCode, Producer, ProducerBatch, ProducerConfig,
-    ProducerRecord, RecordMetadata, TopicPartition, Transaction,
+    ClientKind, Cluster, ErrorCode, Producer, ProducerConfig, ProducerRecord, RecordMetadata, TopicPartition,
+    Transaction,
 };
 use connect_api::{Error, Position, Record, Result, SourceOffset, SourcePartition};
 use tokio::sync::mpsc;

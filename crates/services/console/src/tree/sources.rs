@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use client::{Admin, CoordinatorKind, Error, ErrorCode, GroupFilter, NodeId, Str, attempt};
+use client::raw::CoordinatorKind;
+use client::{Admin, Error, ErrorCode, GroupFilter, NodeId, Str, attempt};
 use cluster_jobs::users;
 use gateway::ApiError;
 use metadata::features::{METADATA_VERSION, MetadataVersion};

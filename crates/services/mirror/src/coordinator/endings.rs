@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Cluster, Connection, TopicPartition};
+use client::raw::Connection;
+use client::{Cluster, TopicPartition};
 use mirror_rules::ENDING_EPOCH_GAP;
 use mirror_rules::command::Command;
 use mirror_rules::state::Phase;

@@ -68,10 +68,10 @@ pub struct Coordinator {
 
 impl Coordinator {
     pub fn new(mirror: Rc<Mirror>) -> Coordinator {
-        let mut options = mirror.destination.admin.cluster.options().clone();
-        options.config.client_id = committer_client_id(mirror.plan().node);
+        let mut options = mirror.destination.admin.cluster.config().clone();
+        options.client_id = committer_client_id(mirror.plan().node);
         Coordinator {
-            committer: Admin::new(Cluster::with_options(options)),
+            committer: Admin::new(Cluster::new(options)),
             mirror,
             problems: RefCell::default(),
             waiting: RefCell::default(),

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Connection, TopicPartition};
+use client::TopicPartition;
+use client::raw::Connection;
 use futures_util::{StreamExt, stream};
 use mirror_rules::SourceLog;
 use mirror_rules::command::Command;

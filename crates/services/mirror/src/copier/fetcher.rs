@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use client::{Cluster, Connection, NodeId, TopicPartition, Uuid};
+use client::raw::Connection;
+use client::{Cluster, NodeId, TopicPartition, Uuid};
 use mirror_rules::copying::{Append, Fetched, plan_append};
 use protocol::ApiKey;
 use protocol::messages::fetch_request::{FetchPartition, FetchTopic};
@@ -184,7 +185,9 @@ impl Fetcher {
             appends.iter().map(|(name, (_, append))| (name.clone(), (-1, append.command.clone()))).collect();
         let results = match self.own_connection().await {
             Ok(connection) => requests::run_commands(&connection, &asked).await,
-            Err(error) => requests::complete(&asked, Err(client::Error::Disconnected(error.to_string()))),
+            Err(error) => {
+                requests::complete(&asked, Err(client::Error::Disconnected(error.to_string().into())))
+            }
         };
         for (name, result) in results {
             let (generation, append) = &appends[&name];

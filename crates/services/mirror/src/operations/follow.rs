@@ -5,7 +5,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
-use client::{Cluster, Connection, GroupFilter, TopicPartition, Uuid};
+use client::raw::Connection;
+use client::{Cluster, GroupFilter, TopicPartition, Uuid};
 use mirror_rules::command::Command;
 use mirror_rules::state::{Change, Phase, State, TopicEntry};
 use mirror_rules::{ENDING_EPOCH_GAP, Position};

@@ -1,7 +1,8 @@
 //! Reads the batches of one partition.
 
 use bytes::Bytes;
-use client::{Cluster, Connection, TopicPartition};
+use client::raw::Connection;
+use client::{Cluster, TopicPartition};
 use records::Batches;
 
 use super::RETRY_TIME;

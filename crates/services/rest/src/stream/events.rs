@@ -55,18 +55,17 @@ pub struct Events {
 
 impl Events {
     pub fn new(cluster: Cluster, plan: Plan) -> Events {
-        let config = ConsumerConfig {
+        let mut config = ConsumerConfig {
             auto_commit: false,
             // Records that are deleted before they are read end the stream, instead of leaving a silent gap.
             offset_reset: OffsetReset::None,
             isolation_level: plan.isolation,
             allow_auto_create_topics: false,
-            client_rack: cluster.options().client_rack.clone(),
+            client_rack: cluster.config().client_rack.clone(),
             ..Default::default()
         };
-        let mut options = config.into();
-        limit_memory(&mut options, &client::Properties::new());
-        let consumer = Consumer::with_options(cluster.clone(), options);
+        limit_memory(&mut config, &client::Properties::new());
+        let consumer = Consumer::new(cluster.clone(), config);
         let (polled, decoded, checked) = (VecDeque::new(), VecDeque::new(), Instant::now());
         let mut events = Events {
             plan,

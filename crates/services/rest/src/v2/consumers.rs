@@ -8,7 +8,8 @@ use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
-use client::{Cluster, ConsumerOptions, CoordinatorKind, GroupProtocol, Pattern};
+use client::raw::CoordinatorKind;
+use client::{Cluster, ConsumerConfig, GroupProtocol, Pattern};
 use gateway::{Access, ApiError, Gateway, Params, RestClients, Routes, routes};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
@@ -233,7 +234,7 @@ async fn read(call: &Call, amount: &Amount) -> Result<Response, ApiError> {
 
 impl Settings {
     /// The format, the longest wait of a read, and the consumer's options.
-    fn read(self, group: &str, clients: &RestClients) -> Result<(Format, Duration, ConsumerOptions), String> {
+    fn read(self, group: &str, clients: &RestClients) -> Result<(Format, Duration, ConsumerConfig), String> {
         let format = self
             .format
             .map_or(Ok(Format::Binary), |name| Format::named(&name).map_err(|error| error.message))?;
@@ -259,7 +260,7 @@ impl Settings {
         ];
         let mut properties = clients.consumer.clone();
         properties.extend(own.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?))));
-        let mut options = ConsumerOptions::from_properties(&properties).map_err(|error| error.to_string())?;
+        let mut options = ConsumerConfig::from_properties(&properties).map_err(|error| error.to_string())?;
         limit_memory(&mut options, &properties);
         Ok((format, wait_max, options))
     }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use barnabas_http::{DoubtfulResponse, Hangup};
 use barnabas_schema_client::{Error, Lookups, Registry};
-use client::{Cluster, Committed, Consumer, ConsumerOptions, ConsumerRecord, Pattern, TopicPartition, boxed};
+use client::{Cluster, Committed, Consumer, ConsumerConfig, ConsumerRecord, Pattern, TopicPartition, boxed};
 use gateway::ApiError;
 use tokio::time::Instant;
 
@@ -45,7 +45,7 @@ pub struct Reads {
 
 pub struct Reader {
     cluster: Cluster,
-    options: ConsumerOptions,
+    options: ConsumerConfig,
     consumer: Consumer,
     source: Source,
     unsent: VecDeque<ConsumerRecord>,
@@ -56,9 +56,9 @@ pub struct Reader {
 }
 
 impl Reader {
-    pub fn new(cluster: Cluster, mut options: ConsumerOptions, reads: Reads) -> Reader {
-        options.config.client_rack.clone_from(&cluster.options().client_rack);
-        let consumer = Consumer::with_options(cluster.clone(), options.clone());
+    pub fn new(cluster: Cluster, mut options: ConsumerConfig, reads: Reads) -> Reader {
+        options.client_rack.clone_from(&cluster.config().client_rack);
+        let consumer = Consumer::new(cluster.clone(), options.clone());
         Reader {
             cluster,
             options,
@@ -158,7 +158,7 @@ impl Reader {
             return Err(both_sources());
         }
         let positions = self.consumer().positions();
-        if self.options.config.auto_commit {
+        if self.options.auto_commit {
             self.consumer.commit(&positions).await?;
         }
         self.consumer.reassign(partitions);

@@ -11,7 +11,8 @@ use client::messages::sync_group_request::SyncGroupRequestAssignment;
 use client::messages::{
     HeartbeatRequest, JoinGroupRequest, JoinGroupResponse, LeaveGroupRequest, SyncGroupRequest,
 };
-use client::{ApiRequest, Bytes, Cluster, Connection, CoordinatorKind, Error, ErrorCode, Str};
+use client::raw::{Connection, CoordinatorKind};
+use client::{ApiRequest, Bytes, Cluster, Error, ErrorCode, Str};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 

@@ -76,10 +76,10 @@ impl Registry {
         });
         let bound = bound.collect::<Result<Vec<_>, String>>()?;
         let mut options =
-            client::ClusterOptions::from_properties(&settings.client).map_err(|error| error.to_string())?;
-        options.config.warn = |text| tracing::warn!("schema registry: {text}");
+            client::ClientConfig::from_properties(&settings.client).map_err(|error| error.to_string())?;
+        options.warn = |text| tracing::warn!("schema registry: {text}");
         let node = Arc::new(Node {
-            cluster: Cluster::with_options(options),
+            cluster: Cluster::new(options),
             partition: TopicPartition { topic: settings.topic.as_str().into(), partition: 0 },
             own: Identity::of(&settings, &bound)?,
             state: SharedState::new(State::new(settings.level)),

@@ -5,7 +5,8 @@ use std::time::Duration;
 use client::messages::MetadataRequest;
 use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use client::messages::metadata_request::MetadataRequestTopic;
-use client::{Admin, CoordinatorKind, Error, ErrorCode};
+use client::raw::CoordinatorKind;
+use client::{Admin, Error, ErrorCode};
 
 use super::{Node, RETRY_BACKOFF};
 

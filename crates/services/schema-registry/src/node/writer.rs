@@ -10,7 +10,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use client::messages::produce_request::{PartitionProduceData, TopicProduceData};
 use client::messages::{DescribeTransactionsRequest, InitProducerIdRequest, ProduceRequest};
-use client::{Admin, Bytes, CoordinatorKind, Error, ErrorCode};
+use client::raw::CoordinatorKind;
+use client::{Admin, Bytes, Error, ErrorCode};
 use gateway::ApiError;
 use records::{BatchBuilder, BatchOptions};
 use types::{ProducerEpoch, ProducerId};

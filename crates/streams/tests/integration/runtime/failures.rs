@@ -11,7 +11,7 @@ use super::setup::*;
 
 pub fn fence(setup: &Setup, streams: &Streams) {
     let config = TransactionalConfig::new(streams.metrics().threads[0].name.replace("-StreamThread", ""));
-    setup.runtime.block_on(TransactionalProducer::init(setup.cluster.options().clone(), config)).unwrap();
+    setup.runtime.block_on(TransactionalProducer::init(setup.cluster.config().clone(), config)).unwrap();
 }
 
 #[test]

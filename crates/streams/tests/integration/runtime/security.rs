@@ -32,7 +32,7 @@ fn two_threads_count_over_tls_with_a_client_certificate() {
     let stranger = Authority::new("stranger").unwrap();
     let distrustful = config.set("ssl.truststore.certificates", stranger.certificate_pem());
     let outcome = Streams::start(&word_count(), &distrustful).unwrap().wait();
-    assert!(matches!(&outcome, Err(RunError::Cluster(error)) if error.is_tls_failure()), "{outcome:?}");
+    assert!(matches!(&outcome, Err(RunError::Cluster(client::Error::Tls(_)))), "{outcome:?}");
 }
 
 #[test]

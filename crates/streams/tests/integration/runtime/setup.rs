@@ -141,7 +141,7 @@ impl Setup {
 
     /// The application's committed offset of a partition.
     pub fn committed(&self, partition: &TopicPartition) -> Option<i64> {
-        let group = client::GroupOffsets::new(self.cluster.clone(), "app");
+        let group = client::raw::GroupOffsets::new(self.cluster.clone(), "app");
         let offsets = self.runtime.block_on(group.committed(std::slice::from_ref(partition))).ok()?;
         offsets.get(partition).map(|committed| committed.offset)
     }

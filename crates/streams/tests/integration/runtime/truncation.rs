@@ -3,9 +3,8 @@
 use std::fs::File;
 
 use barnabas_streams::{Consumed, Materialized, Optimization, Status, Streams, StreamsBuilder, Topology};
-use client::{
-    Committed, GroupMetadata, GroupOffsets, ProducerRecord, TransactionalConfig, TransactionalProducer,
-};
+use client::raw::GroupOffsets;
+use client::{Committed, GroupMetadata, ProducerRecord, TransactionalConfig, TransactionalProducer};
 
 use super::setup::*;
 
@@ -85,7 +84,7 @@ fn an_offset_after_a_marker_is_committed_with_the_epoch_of_the_marker() {
     setup.write("input", &[("k", "a")]);
     setup.node.restart(|_| ());
     setup.runtime.block_on(async {
-        let options = setup.cluster.options().clone();
+        let options = setup.cluster.config().clone();
         let mut producer = TransactionalProducer::init(options, TransactionalConfig::new("t")).await.unwrap();
         let mut transaction = producer.begin().await.unwrap();
         transaction.send(ProducerRecord::to("input").key("k").value("aborted")).await.unwrap();

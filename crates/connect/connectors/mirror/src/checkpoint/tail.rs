@@ -19,9 +19,9 @@ impl Tail {
     pub fn new(config: &Config, side: Side, topic: &str, role: &str) -> Result<Tail> {
         let (cluster, mut options) = side.consumer_parts(config, role)?;
         // The user's settings are meant for the copied topics. An aborted checkpoint must be written again.
-        options.config.offset_reset = OffsetReset::Earliest;
-        options.config.isolation_level = IsolationLevel::ReadCommitted;
-        let mut consumer = Consumer::with_options(cluster.clone(), options);
+        options.offset_reset = OffsetReset::Earliest;
+        options.isolation_level = IsolationLevel::ReadCommitted;
+        let mut consumer = Consumer::new(cluster.clone(), options);
         let partition = TopicPartition { topic: topic.into(), partition: 0 };
         consumer.assign([partition.clone()]);
         Ok(Tail { cluster, consumer, partition })

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use client::{Admin, Committed, ErrorCode, GroupMetadata, GroupOffsets};
+use client::raw::GroupOffsets;
+use client::{Admin, Committed, ErrorCode, GroupMetadata};
 use connect_api::{Config, Error, Metrics, Result, SourceContext, SourceRecord, SourceTask, TopicPartition};
 use tokio::time::{Instant, sleep_until};
 

@@ -111,8 +111,8 @@ impl SourceTask for CopyTask {
         let mut partitions = config.list(ASSIGNED).iter().map(parse_partition).collect::<Result<Vec<_>>>()?;
         partitions.sort();
         let (cluster, mut options) = Side::Source.consumer_parts(&config, "replication-consumer")?;
-        let reset = std::mem::replace(&mut options.config.offset_reset, OffsetReset::None);
-        let mut consumer = Consumer::with_options(cluster.clone(), options);
+        let reset = std::mem::replace(&mut options.offset_reset, OffsetReset::None);
+        let mut consumer = Consumer::new(cluster.clone(), options);
         consumer.assign(partitions.iter().cloned());
         let mut watching = JoinSet::new();
         watching.spawn_local(watch(

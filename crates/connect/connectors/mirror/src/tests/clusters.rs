@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use client::messages::create_partitions_request::CreatePartitionsTopic;
 use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
+use client::raw::GroupOffsets;
 use client::{
     Acl, AclFilter, AclOperation, Admin, Bytes, Committed, ConfigChange, ConfigResource, GroupMetadata,
-    GroupOffsets, Header, Producer, ProducerRecord, ResourcePattern, ResourceType, TopicPartition,
+    Header, Producer, ProducerRecord, ResourcePattern, ResourceType, TopicPartition,
 };
 use connect_api::testing::{SourceTest, run};
 use connect_api::{Record, SourceConnector, SourceOffset, Value};

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use client::messages::create_topics_request::{CreatableTopic, CreatableTopicConfig};
 use client::{
-    Admin, Cluster, ClusterOptions, Consumer, ConsumerConfig, ConsumerOptions, ErrorCode, IsolationLevel,
-    LATEST, OffsetReset, Producer, ProducerConfig, ProducerRecord, list_offsets,
+    Admin, ClientConfig, Cluster, Consumer, ConsumerConfig, ErrorCode, IsolationLevel, LATEST, OffsetReset,
+    Producer, ProducerConfig, ProducerRecord, list_offsets,
 };
 use connect_api::{Config, Error, Properties, Result, TopicPartition};
 use tokio::time::Instant;
@@ -131,7 +131,7 @@ impl HistoryTopic {
             allow_auto_create_topics: false,
             ..Default::default()
         };
-        let mut consumer = Consumer::with_options(cluster, ConsumerOptions::from(config));
+        let mut consumer = Consumer::new(cluster, config);
         consumer.assign([partition.clone()]);
         let mut last_record = Instant::now();
         while consumer.position(&partition).unwrap_or(0) < end {
@@ -162,7 +162,7 @@ impl HistoryTopic {
     }
 
     fn error(&self, error: client::Error) -> Error {
-        let is_of_settings = matches!(error, client::Error::Config(_))
+        let is_of_settings = matches!(error, client::Error::Config(_) | client::Error::Tls(_))
             || error.code() == Some(ErrorCode::SaslAuthenticationFailed);
         let keys =
             format!(", whose clients take each setting after both {PREFIX}producer. and {PREFIX}consumer.");
@@ -172,8 +172,8 @@ impl HistoryTopic {
 }
 
 fn cluster(properties: &Properties) -> Result<Cluster> {
-    let mut options = ClusterOptions::from_properties(properties)?;
+    let mut options = ClientConfig::from_properties(properties)?;
     // Each failure that matters comes back as an error.
-    options.config.warn = |text| tracing::debug!("{text}");
-    Ok(Cluster::with_options(options))
+    options.warn = |text| tracing::debug!("{text}");
+    Ok(Cluster::new(options))
 }

@@ -72,10 +72,10 @@ impl Target {
             return Err(Error::Config(format!("this node does not have that listener. Set {SERVERS}")));
         }
         own.insert("client.id".to_owned(), format!("{AUDIT_PREFIX}{}", self.node_id));
-        let mut options = client::ClusterOptions::from_properties(&own)?;
+        let mut options = client::ClientConfig::from_properties(&own)?;
         // The audit log reports its own failures.
-        options.config.warn = |text| tracing::debug!("{text}");
-        Ok(Cluster::with_options(options))
+        options.warn = |text| tracing::debug!("{text}");
+        Ok(Cluster::new(options))
     }
 
     /// Creates the topic if it is missing, and returns a producer for it.
@@ -151,14 +151,16 @@ impl fmt::Display for AuditTopic {
 
 impl Destination for AuditTopic {
     fn write(&mut self, lines: &mut VecDeque<String>) -> Result<()> {
-        self.runtime.block_on(async {
+        let written = self.runtime.block_on(async {
             let producer = match self.producer.take() {
                 Some(producer) => producer,
                 None => self.target.connect().await?,
             };
             self.target.send(&producer, lines).await?;
             self.producer = Some(producer);
-            Ok(())
-        })
+            Ok::<(), Error>(())
+        });
+        // The client's message already includes its source.
+        written.map_err(|error| anyhow::Error::msg(error.to_string()))
     }
 }

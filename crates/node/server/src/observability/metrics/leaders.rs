@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use client::{Cluster, ClusterOptions, Error};
+use client::{ClientConfig, Cluster, Error};
 use metadata::configs::Properties;
 use metadata::image::MetadataImage;
 use protocol::Str;
@@ -93,9 +93,9 @@ impl LeaderClient {
         if let Some((_, cluster)) = state.cluster.as_ref().filter(|(used, _)| *used == login) {
             return Ok(cluster.clone());
         }
-        let mut options = ClusterOptions::from_properties(&login)?;
-        options.config.warn = |text| tracing::debug!("{text}");
-        let cluster = Cluster::with_options(options);
+        let mut options = ClientConfig::from_properties(&login)?;
+        options.warn = |text| tracing::debug!("{text}");
+        let cluster = Cluster::new(options);
         state.cluster = Some((login, cluster.clone()));
         Ok(cluster)
     }
@@ -110,7 +110,7 @@ impl LeaderClient {
     fn on_errors(&self, errors: &[Error]) {
         let mut state = self.state();
         // A new client reads the key stores again, and does not wait behind a request that hangs.
-        if errors.iter().any(|error| matches!(error, Error::Config(_) | Error::TimedOut(_))) {
+        if errors.iter().any(|error| matches!(error, Error::Config(_) | Error::Tls(_) | Error::TimedOut(_))) {
             state.cluster = None;
         }
         // Leaders that move or fail are no news: the events and the health check report them.

@@ -20,5 +20,5 @@ pub async fn run<T: Send + 'static>(
         let _seat = seat;
         plan()
     });
-    Ok(planning.await.map_err(|error| client::Error::Disconnected(error.to_string()))?)
+    Ok(planning.await.map_err(|error| client::Error::Disconnected(error.to_string().into()))?)
 }

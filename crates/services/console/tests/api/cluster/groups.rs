@@ -236,13 +236,12 @@ fn a_sink_is_slow_only_when_it_has_missed_a_commit() {
         site.create(&topic, 1, &[]);
         site.produce(&topic, 0, [now_ms() - seconds * 1000]);
         site.commit(id, &topic, &[0]);
-        let mut options = site.cluster.options().clone();
-        options.config.client_id = client_id.into();
+        let mut options = site.cluster.config().clone();
+        options.client_id = client_id.into();
         let properties = [("group.id", id), ("enable.auto.commit", "false")];
         let properties = Properties::from(properties.map(|(key, value)| (key.to_owned(), value.to_owned())));
         let consumer = site.run(async {
-            let mut consumer =
-                Consumer::from_properties(client::Cluster::with_options(options), &properties).unwrap();
+            let mut consumer = Consumer::from_properties(client::Cluster::new(options), &properties).unwrap();
             consumer.subscribe(vec![topic.clone()]).unwrap();
             while consumer.poll(Duration::from_secs(1)).await.unwrap().is_empty() {}
             consumer

@@ -2,9 +2,10 @@
 
 use client::messages::OffsetCommitRequest;
 use client::messages::offset_commit_request::{OffsetCommitRequestPartition, OffsetCommitRequestTopic};
+use client::raw::CoordinatorKind;
 use client::{
-    AclOperation, Codec, CoordinatorKind, Header, ProducerRecord, ResourcePattern, ResourceType,
-    TopicPartition, TransactionalConfig, TransactionalProducer,
+    AclOperation, Codec, Header, ProducerRecord, ResourcePattern, ResourceType, TopicPartition,
+    TransactionalConfig, TransactionalProducer,
 };
 use serde_json::Value;
 use testkit::wait_until;
@@ -250,7 +251,7 @@ fn transactions_are_respected_and_internal_records_are_decoded() {
     site.runtime.block_on(async {
         let cluster = site.admin.cluster.clone();
         let mut producer =
-            TransactionalProducer::init(cluster.options().clone(), TransactionalConfig::new("writer"))
+            TransactionalProducer::init(cluster.config().clone(), TransactionalConfig::new("writer"))
                 .await
                 .unwrap();
         for (value, is_committed) in [("kept", true), ("aborted", false), ("last", true)] {

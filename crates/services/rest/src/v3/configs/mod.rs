@@ -13,7 +13,8 @@ use client::messages::describe_configs_request::DescribeConfigsResource;
 use client::messages::describe_configs_response::{
     DescribeConfigsResourceResult as Config, DescribeConfigsSynonym,
 };
-use client::{Cluster, ConfigChange, ConfigResource, Connection, Error, ErrorCode, NodeId, Str};
+use client::raw::Connection;
+use client::{Cluster, ConfigChange, ConfigResource, Error, ErrorCode, NodeId, Str};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use gateway::ApiError;
 use serde::{Deserialize, Serialize};
