@@ -1,7 +1,8 @@
 //! Files with `edition = "2023"` or later, which the libraries do not know. The parser gets such a file as proto2, which
 //! has all its statements. The linker gets it as proto3, in which each field can have its presence or lack it.
 //!
-//! Only the features that decide a value are applied. Their defaults are the same in all these editions.
+//! The features `field_presence` and `message_encoding` are applied, whose defaults are the same in all these editions.
+//! As in proto3, each enum is open and each string must be UTF-8.
 
 use std::collections::BTreeSet;
 
@@ -223,6 +224,11 @@ fn is_entry(message: &DescriptorProto) -> bool {
     let mut written = message.options.iter().flat_map(|options| &options.uninterpreted_option);
     is_generated_entry(message)
         || written.any(|option| options::name(option) == "map_entry" && option.identifier_value() == "true")
+}
+
+/// Whether the name of an enum's value is from [`begin_with_zero`], and not from the schema.
+pub(super) fn is_added_zero(name: &str) -> bool {
+    name.ends_with("#0")
 }
 
 /// The linker asks this of proto3. Only a closed enum can begin otherwise, and its fields have presence, so no JSON

@@ -10,6 +10,7 @@ use prost_reflect::prost_types::Any;
 use prost_reflect::{DynamicMessage, Kind, MapKey, ReflectMessage};
 use serde_json::{Map, Value, json};
 
+use super::editions::is_added_zero;
 use super::logical::item_kind;
 use super::unknown_any;
 
@@ -103,7 +104,12 @@ impl JsonWriter {
             Bytes(bytes) => BASE64_STANDARD.encode(bytes).into(),
             EnumNumber(number) => match kind.as_enum() {
                 Some(values) if googles_name(values.full_name()) == "NullValue" => Value::Null,
-                Some(values) if let Some(known) = values.get_value(*number) => known.name().into(),
+                Some(values)
+                    if let Some(known) = values.get_value(*number)
+                        && !is_added_zero(known.name()) =>
+                {
+                    known.name().into()
+                }
                 _ => (*number).into(),
             },
             Message(message) => self.message(message),

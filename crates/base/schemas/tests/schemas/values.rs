@@ -129,8 +129,9 @@ pub const EDITION: &str = r#"// A shop
 #[test]
 fn an_edition_is_read_with_its_features_and_keeps_its_text() {
     let schema = Schema::parse(Format::Protobuf, EDITION, &[]).unwrap();
-    let rows: [(&[u8], _); 2] = [
+    let rows: [(&[u8], _); 3] = [
         (b"", json!({"id": 0, "stops": {}})),
+        (b"\x30\x00", json!({"id": 0, "stops": {}, "size": 0})),
         (
             b"\x10\x00\x1b\x0a\x01K\x1c\x30\x01",
             json!({"id": 0, "count": 0, "to": {"name": "K"}, "stops": {}, "size": "SMALL"}),
