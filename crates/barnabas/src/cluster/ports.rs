@@ -40,10 +40,7 @@ impl Ports<'_> {
             }
             let stored = read_properties(&folder.ports(id)).unwrap_or_default();
             for service in SERVICES.iter().filter(|service| service.chooses_port(&settings)) {
-                // A node of an earlier release has only its log.
-                let address =
-                    stored.get(service.listener_key).cloned().or_else(|| folder.announced(id, service.name));
-                if let Some(port) = address.as_deref().and_then(port_of) {
+                if let Some(port) = stored.get(service.listener_key).and_then(|address| port_of(address)) {
                     kept.insert((id, service.listener_key), port);
                 }
             }
@@ -137,17 +134,16 @@ mod tests {
         let assigned =
             |id| Ports::read(&folder, &nodes).assign(id).unwrap().join(" ".as_ref()).into_string().unwrap();
 
-        // An earlier release has left only the log.
         let console = testkit::free_port();
         let worker = testkit::free_port();
-        let log = format!(
-            "Node is ready on x\nConsole: http://127.0.0.1:{console}\nKafka Connect: http://127.0.0.1:{worker}\n"
+        let stored = format!(
+            "barnabas.console.listener=127.0.0.1:{console}\nconnect.listeners=http://127.0.0.1:{worker}\n"
         );
-        fs::write(folder.log(1), log).unwrap();
+        fs::write(folder.ports(1), stored).unwrap();
         let of_console = format!("--override barnabas.console.listener=127.0.0.1:{console} ");
         let of_worker = format!("--override connect.listeners=http://127.0.0.1:{worker}");
         assert_eq!(assigned(1), format!("{of_console}{of_worker}"));
-        fs::remove_file(folder.log(1)).unwrap();
+        // The second time, it reads the file that it has written.
         assert_eq!(assigned(1), format!("{of_console}{of_worker}"));
 
         let _other = TcpListener::bind(("127.0.0.1", console)).unwrap();

@@ -1,25 +1,17 @@
 //! Asks the brokers where their services listen, which needs no permission.
 
-use std::collections::BTreeMap;
 use std::net::{IpAddr, UdpSocket};
 use std::time::Duration;
 
-use client::{Cluster, Properties};
+use client::Cluster;
 use cluster_view::ask_brokers;
 use cluster_view::brokers::fenced_brokers;
 use http_client::http::Uri;
-use protocol::extensions::status::SERVICE_ADDRESSES;
-use protocol::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
-use protocol::messages::describe_configs_response::DescribeConfigsResult;
+use protocol::extensions::status::{self, SERVICE_ADDRESSES};
 use serde::{Deserialize, Serialize};
 
-use super::{Service, credentials};
+use super::Service;
 
-/// Brokers without `SERVICE_ADDRESSES` show these to users who may read their configs.
-const REGISTRY_LISTENER: &str = "barnabas.schema.registry.listener";
-const EXTERNAL_REGISTRY: &str = "confluent.schema.registry.url";
-/// The resource type of a broker in DescribeConfigs.
-const BROKER: i8 = 4;
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An address of a node's service.
@@ -44,7 +36,7 @@ pub struct Survey {
 }
 
 impl Survey {
-    pub async fn of(cluster: &Cluster, service: Service, properties: &Properties) -> Result<Survey, String> {
+    pub async fn of(cluster: &Cluster, service: Service) -> Result<Survey, String> {
         // Unlike a request, this fails at once if no broker is running.
         let connect = async { Ok((cluster.any().await?, cluster.refresh(Some(&[])).await?)) };
         let outcome: Result<_, client::Error> =
@@ -52,26 +44,23 @@ impl Survey {
         let (connection, metadata) = outcome.map_err(|error| error.to_string())?;
         let mut survey =
             Survey { cluster_id: metadata.cluster_id.as_deref().map(str::to_owned), ..Survey::default() };
-        let ids = metadata.brokers.iter().map(|broker| broker.node_id).collect();
-        let mut results = describe(cluster, ids, &[SERVICE_ADDRESSES]).await;
-        if service == Service::Registry {
-            let older =
-                results.extract_if(.., |_, result| result.error_code == 0 && result.configs.is_empty());
-            let older = older.map(|(id, _)| id).collect();
-            results.extend(describe(cluster, older, &[REGISTRY_LISTENER, EXTERNAL_REGISTRY]).await);
-        }
+        let request = |id: i32| (id, status::request(&id.to_string(), &[SERVICE_ADDRESSES]));
+        let requests = metadata.brokers.iter().map(|broker| request(broker.node_id)).collect();
+        let responses = ask_brokers(cluster, requests, TIMEOUT).await;
         for broker in &metadata.brokers {
             let id = broker.node_id;
-            match results.get(&id) {
+            match responses.get(&id) {
                 None => survey.doubt = Some(format!("broker {id} does not respond")),
-                Some(result) if result.error_code != 0 => {
+                Some(response) if response.results.iter().any(|result| result.error_code != 0) => {
                     survey.doubt = Some(format!(
                         "broker {id} tells that only to users with DescribeConfigs on the cluster"
                     ));
                 }
-                Some(result) => {
-                    for Announcement { url, needs_login, .. } in
-                        announcements(result, properties).into_iter().filter(|found| found.service == service)
+                Some(response) => {
+                    let lines = status::values(response, SERVICE_ADDRESSES).flat_map(str::lines);
+                    // A later release may announce further services.
+                    let all = lines.filter_map(|line| serde_json::from_str::<Announcement>(line).ok());
+                    for Announcement { url, needs_login, .. } in all.filter(|found| found.service == service)
                     {
                         match locate(url.as_deref(), &broker.host) {
                             Ok(url) if survey.endpoints.iter().any(|(known, _)| *known == url) => {}
@@ -90,38 +79,6 @@ impl Survey {
         }
         Ok(survey)
     }
-}
-
-async fn describe(cluster: &Cluster, ids: Vec<i32>, keys: &[&str]) -> BTreeMap<i32, DescribeConfigsResult> {
-    let request = |id: i32| {
-        let resource = DescribeConfigsResource {
-            resource_type: BROKER,
-            resource_name: id.to_string().into(),
-            configuration_keys: Some(keys.iter().map(|key| (*key).into()).collect()),
-        };
-        (id, DescribeConfigsRequest { resources: vec![resource], ..Default::default() })
-    };
-    let responses = ask_brokers(cluster, ids.into_iter().map(request).collect(), TIMEOUT).await;
-    responses.into_iter().filter_map(|(id, mut response)| Some((id, response.results.pop()?))).collect()
-}
-
-fn announcements(result: &DescribeConfigsResult, properties: &Properties) -> Vec<Announcement> {
-    let value = |key: &str| {
-        let config = result.configs.iter().find(|config| config.name == key)?;
-        Some(config.value.as_deref().unwrap_or_default())
-    };
-    if let Some(lines) = value(SERVICE_ADDRESSES) {
-        // A later release may announce further services.
-        return lines.lines().filter_map(|line| serde_json::from_str(line).ok()).collect();
-    }
-    // The registry has the security of the node's safest listener, which is probably the client's.
-    let scheme = if credentials::has_tls(properties) { "https" } else { "http" };
-    let url = match (value(EXTERNAL_REGISTRY), value(REGISTRY_LISTENER)) {
-        (Some(_), _) => None,
-        (None, Some(address)) if address.contains(':') => Some(format!("{scheme}://{address}")),
-        _ => return Vec::new(),
-    };
-    vec![Announcement { service: Service::Registry, url, needs_login: credentials::has_sasl(properties) }]
 }
 
 /// The URL for a client that reaches the service's node at `broker_host`.

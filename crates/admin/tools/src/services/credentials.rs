@@ -10,11 +10,11 @@ fn setting(properties: &Properties, key: &str) -> String {
     properties.get(key).map(|value| value.trim().to_uppercase()).unwrap_or_default()
 }
 
-pub fn has_tls(properties: &Properties) -> bool {
+fn has_tls(properties: &Properties) -> bool {
     setting(properties, "security.protocol").ends_with("SSL")
 }
 
-pub fn has_sasl(properties: &Properties) -> bool {
+fn has_sasl(properties: &Properties) -> bool {
     setting(properties, "security.protocol").starts_with("SASL")
 }
 
