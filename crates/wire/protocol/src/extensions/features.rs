@@ -9,7 +9,7 @@ pub const LOG_REPORTS: &str = "barnabas.log.reports";
 pub const LOG_REPORTS_WITH_VERIFICATION: i16 = 2;
 /// A broker that keeps producers out of mirrored topics.
 pub const MIRRORS: &str = "barnabas.mirrors";
-/// From this level of `MIRRORS` on, a broker can lead a copy that is tiered.
+/// From this level of `MIRRORS` on, a broker can lead a copy that is tiered. A controller of 0.5 checks that.
 pub const MIRRORS_WITH_TIERING: i16 = 2;
 /// A broker that probes its peers and takes part in handovers. It resigns as a leader with an AlterPartition request
 /// whose ISR is only the successor, which other controllers refuse as invalid (decision 0033).

@@ -237,7 +237,6 @@ impl Controller {
         }
         if scope == Scope::Topic {
             self.check_tiered_configs(&resource.name, &merged)?;
-            self.check_mirrored_configs(&resource.name, &merged)?;
             self.check_config_policy(&resource.name, &merged, |name| changed.contains(name))?;
         }
         batch.records.extend(records);

@@ -117,7 +117,6 @@ impl Controller {
                 topic_id,
                 &topic.name,
                 entry.value.as_deref().unwrap_or_default(),
-                &configs,
             )?);
         }
         if self.image().eligible_leader_replicas_enabled() && configs.contains_key("min.insync.replicas") {

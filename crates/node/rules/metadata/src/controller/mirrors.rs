@@ -12,8 +12,8 @@ use types::Uuid;
 
 use super::alter_configs::check_length;
 use super::{ApiError, Controller};
-use crate::configs::{Properties, tiered_topic};
-use crate::features::{MIRRORS, MIRRORS_WITH_TIERING};
+use crate::configs::Properties;
+use crate::features::MIRRORS;
 use crate::image::{ConfigResource, Partition};
 
 /// Leaves space for the elections and the endings of any cluster's life.
@@ -73,7 +73,6 @@ impl Controller {
         id: Uuid,
         name: &str,
         entry: &str,
-        configs: &Properties,
     ) -> Result<MetadataRecord, ApiError> {
         let is_valid = |entry: &TopicEntry| {
             entry.phase == Phase::Mirroring && self.image().mirrors().has_mirror(&entry.mirror)
@@ -81,14 +80,7 @@ impl Controller {
         let entry = TopicEntry::parse(entry).filter(is_valid);
         let entry = entry.ok_or_else(|| invalid("The topic's mirror does not exist.".to_owned()))?;
         check_name(name)?;
-        self.check_brokers_can_tier(configs)?;
         Ok(entry.to_record(id))
-    }
-
-    /// Checks the configs that an existing topic would have.
-    pub(super) fn check_mirrored_configs(&self, topic: &str, configs: &Properties) -> Result<(), ApiError> {
-        let phase = self.image().topics.id(topic).and_then(|id| self.image().mirrors().read_only_phase(id));
-        phase.map_or(Ok(()), |_| self.check_brokers_can_tier(configs))
     }
 
     /// Returns the records that go with the change, besides the entry's own.
@@ -111,10 +103,7 @@ impl Controller {
                 return Err(invalid(format!("The topic {name} belongs to the mirror {}.", entry.mirror)));
             }
             Some(_) => {}
-            None => {
-                check_name(name)?;
-                self.check_brokers_can_tier(self.image().properties(&ConfigResource::topic(name)))?;
-            }
+            None => check_name(name)?,
         }
         if to.phase != Phase::Stopping {
             return Ok(Vec::new());
@@ -180,32 +169,6 @@ impl Controller {
             ))),
             None => Ok(()),
         }
-    }
-
-    /// A former leader that runs release 0.3.0 could delete what its successor uploads.
-    fn check_brokers_can_tier(&self, configs: &Properties) -> Result<(), ApiError> {
-        for broker in self.image().cluster.brokers.values() {
-            let level = broker.features.get(MIRRORS).map(|(_, max)| *max);
-            if level < Some(MIRRORS_WITH_TIERING) && tiered_topic::is_enabled(configs) {
-                let message = format!(
-                    "Broker {} cannot tier a topic while it is mirrored. Upgrade it first.",
-                    broker.id
-                );
-                return Err(ApiError::new(ErrorCode::InvalidConfig, message));
-            }
-        }
-        Ok(())
-    }
-
-    /// Whether a broker that supports this level of `MIRRORS` may register.
-    pub(super) fn mirrors_admit(&self, level: Option<i16>) -> bool {
-        let image = self.image();
-        let Some(level) = level else { return !image.has_mirrors() };
-        let mirrored = image.mirrors().topics().filter(|(_, entry)| entry.phase != Phase::Stopped);
-        let mut copies = mirrored.filter_map(|(id, _)| image.topics.by_id(id));
-        level >= MIRRORS_WITH_TIERING
-            || !copies
-                .any(|topic| tiered_topic::is_enabled(image.properties(&ConfigResource::topic(&topic.name))))
     }
 
     /// Mirrored logs have the source's producer ids. A new producer with one of them would lose records as duplicates.

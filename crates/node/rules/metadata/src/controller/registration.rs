@@ -98,8 +98,7 @@ impl Controller {
         if !listed(METADATA_VERSION) {
             return Err(ErrorCode::InvalidRegistration);
         }
-        let mirrors = request.features.iter().find(|feature| feature.name == *MIRRORS);
-        if !self.mirrors_admit(mirrors.map(|feature| feature.max_supported_version)) {
+        if self.image().has_mirrors() && !listed(MIRRORS) {
             return Err(ErrorCode::UnsupportedVersion);
         }
         let missing = self.image().features.iter().any(|(name, level)| *level > 0 && !listed(name));

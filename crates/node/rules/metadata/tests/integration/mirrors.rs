@@ -114,12 +114,9 @@ fn a_mirror_is_deleted_only_when_no_topic_needs_it() {
 }
 
 #[test]
-fn a_copy_is_not_tiered_on_an_older_broker_and_does_not_keep_its_creation_key() {
+fn a_copy_can_be_tiered_and_does_not_keep_its_creation_key() {
     let (mut cluster, _) = mirroring();
-    assert!(
-        alter_resource(&mut cluster, 2, "t", &[("remote.storage.enable", "true")])
-            .contains("while it is mirrored")
-    );
+    assert_eq!(alter_resource(&mut cluster, 2, "t", &[("remote.storage.enable", "true")]), "");
     assert_eq!(alter_resource(&mut cluster, 2, "t", &[("retention.ms", "5")]), "");
 }
 
