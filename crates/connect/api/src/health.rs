@@ -235,16 +235,6 @@ impl Health {
         warnings
     }
 
-    /// For the worker: the warnings, and the keys of the gaps with which they begin.
-    #[doc(hidden)]
-    pub fn warnings_with_gap_keys(&self) -> (Vec<String>, Vec<String>) {
-        let mut warnings = self.warning_details();
-        warnings.retain(Warning::is_shown);
-        let texts = warnings.iter().map(Warning::to_string).collect();
-        warnings.retain(|warning| warning.kind == WarningKind::Gap);
-        (texts, warnings.into_iter().map(|gap| gap.key).collect())
-    }
-
     /// `count` adds to that of an earlier warning with the same key.
     fn add_warning(&self, key: String, text: String, kind: WarningKind, count: u64) {
         let now = Instant::now();
@@ -331,7 +321,7 @@ impl Health {
 
     /// The gaps and then the other warnings, each ordered by key.
     pub fn warnings(&self) -> Vec<String> {
-        self.warnings_with_gap_keys().0
+        self.warning_details().iter().filter(|warning| warning.is_shown()).map(Warning::to_string).collect()
     }
 
     /// The failed attempts since the last success, if there are any.

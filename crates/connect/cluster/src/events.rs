@@ -24,9 +24,8 @@ pub fn on_event(shared: &Arc<Shared>, event: Event) {
         Event::Ended { id, health } => {
             let job = Job::task(&id.connector, id.task);
             // A successor on this worker takes the warnings over by itself.
-            if local.stopped_health.contains_key(&job) && !local.runs.contains_key(&job) {
+            if local.ending_jobs.contains(&job) && !local.runs.contains_key(&job) {
                 local.store_warnings(&job, &health.details);
-                local.stopped_health.insert(job, health);
             }
         }
         Event::Reconfigure { connector } => {
@@ -67,7 +66,7 @@ impl Local {
         }
         if has_ended {
             self.stopped_versions.remove(&job);
-            self.stopped_health.remove(&job);
+            self.ending_jobs.remove(&job);
         }
     }
 
@@ -96,8 +95,7 @@ impl Local {
         if let Some(live) = &live {
             self.store_warnings(job, &live.details);
         }
-        let health =
-            live.or_else(|| self.stopped_health.get(job).map(HealthReport::only_gaps)).unwrap_or_default();
+        let health = live.unwrap_or_default();
         let has_warnings_record = self.statuses.warnings.contains_key(job);
         let config_version = match self.runs.get_mut(job) {
             Some(run) => {
@@ -115,6 +113,7 @@ impl Local {
             version,
             permanent_for_config,
             has_warnings_record,
+            old_gaps: Default::default(),
             health,
         };
         if !self.statuses.is_late(job, &status) {
@@ -231,10 +230,8 @@ impl Local {
             } else if is_waiting(job) && status.state != State::Unassigned {
                 let generation = self.rounds.generation;
                 let trace = if status.is_permanent() { status.trace.clone() } else { None };
-                let health = HealthReport {
-                    last_progress_ms: status.health.last_progress_ms,
-                    ..status.health.only_gaps()
-                };
+                let health =
+                    HealthReport { last_progress_ms: status.health.last_progress_ms, ..Default::default() };
                 let status = Status { state: State::Unassigned, trace, generation, health, ..status.clone() };
                 records.push(StatusRecord::Job(job.clone(), Some(status)));
             }

@@ -1,8 +1,7 @@
 //! Permanent failures, which only the operator ends. The mark is a part of the job's status, and names the version of the
 //! connector's config to which it applies. A standalone worker has no status topic, and keeps marked statuses in a file.
-//! It keeps warnings in a second file, because a worker of release 0.4 would refuse them in the first. A third has the
-//! ids of the connectors' topics, and their hidden fields. These reveal a topic that was recreated, or a field that was
-//! renamed, while the worker was down.
+//! It keeps warnings in a second file. A third has the ids of the connectors' topics, and their hidden fields. These reveal
+//! a topic that was recreated, or a field that was renamed, while the worker was down.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -97,8 +96,7 @@ impl Local {
     pub fn save_failures(&self) {
         let lasting = self.statuses.jobs.iter().filter(|(_, status)| status.is_lasting());
         let records = lasting.map(|(job, status)| {
-            let status =
-                Status { state: State::Unassigned, health: status.health.only_gaps(), ..status.clone() };
+            let status = Status { state: State::Unassigned, health: Default::default(), ..status.clone() };
             StatusRecord::Job(job.clone(), Some(status))
         });
         self.save(FAILURES, records, "which tasks have failed permanently");

@@ -68,12 +68,7 @@ impl Local {
 /// What begins or ends is written at once. A new text or a later time can wait.
 fn is_due(published: &HealthReport, live: &HealthReport, age: Duration) -> bool {
     let outline = |health: &HealthReport| {
-        (
-            health.warnings.len(),
-            health.gap_keys.len(),
-            health.retrying.is_some(),
-            health.last_progress_ms.is_some(),
-        )
+        (health.warnings.len(), health.retrying.is_some(), health.last_progress_ms.is_some())
     };
     outline(published) != outline(live) || (age >= ROUTINE_INTERVAL && published != live)
 }

@@ -64,8 +64,8 @@ pub struct Local {
     pub stopping: Vec<Job>,
     /// The `config_version` of each job whose last status is still to come.
     pub stopped_versions: BTreeMap<Job, String>,
-    /// The last health of the same jobs.
-    pub stopped_health: BTreeMap<Job, HealthReport>,
+    /// The stopped jobs whose last warnings are still to come.
+    pub ending_jobs: BTreeSet<Job>,
     /// One lock for each connector whose earlier tasks the leader is fencing.
     pub fencing_turns: BTreeMap<String, Arc<tokio::sync::Mutex<()>>>,
 }
@@ -103,7 +103,7 @@ impl Local {
             runs: BTreeMap::new(),
             stopping: Vec::new(),
             stopped_versions: BTreeMap::new(),
-            stopped_health: BTreeMap::new(),
+            ending_jobs: BTreeSet::new(),
             fencing_turns: BTreeMap::new(),
         }
     }
@@ -253,7 +253,7 @@ impl Local {
             && self.configs.contains(&job.connector)
         {
             self.store_warnings(&job, &health.details);
-            self.stopped_health.insert(job.clone(), health);
+            self.ending_jobs.insert(job.clone());
         }
         let stopped = match task_id(&job) {
             Some(id) => tokio::spawn(boxed(self.worker.stop_task(&id))),

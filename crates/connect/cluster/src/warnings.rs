@@ -10,7 +10,7 @@ use connect_worker::{State, Warning};
 use crate::local::Local;
 use crate::rules::job::Job;
 use crate::rules::status::StatusRecord;
-use crate::rules::warnings::{Acknowledgement, StoredWarnings, add_from_status, id_of};
+use crate::rules::warnings::{Acknowledgement, StoredWarnings, id_of};
 use crate::{AcknowledgedWarning, Error, Warnings};
 
 impl Local {
@@ -20,7 +20,7 @@ impl Local {
         if let Some(status) = self.statuses.jobs.get(job).filter(|status| !status.has_warnings_record)
             && !self.runs.contains_key(job)
         {
-            add_from_status(&mut warnings, &status.health.only_gaps());
+            status.old_gaps.add_to(&mut warnings);
         }
         warnings.retain(|warning| warning.is_shown() || self.acknowledgement(job, warning).is_some());
         warnings
@@ -56,7 +56,7 @@ impl Local {
             warnings.iter_mut().for_each(Warning::hide_if_condition);
         }
         if let Some(status) = foreign {
-            add_from_status(&mut warnings, &status.health);
+            status.old_gaps.add_to(&mut warnings);
         }
         warnings
     }

@@ -22,18 +22,13 @@ const SAME_OUTAGE_MS: i64 = 30_000;
 const PROBATION_MS: i64 = 10_000;
 /// A wait for Kafka that takes longer shows as a retry.
 pub const SLOW: Duration = Duration::from_secs(10);
-/// The warnings of one status must fit into a record of the status topic.
-const WARNINGS_BYTES_MAX: usize = 32 << 10;
 
 /// The health of a connector or a task at one time. `Serialize` gives the additional fields of the status topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthReport {
     /// What the operator should look at, although the instance may run.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[serde(skip)]
     pub warnings: Vec<String>,
-    /// The keys of the first warnings, which are gaps in the input.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub gap_keys: Vec<String>,
     /// All that is known of the warnings. The herder stores it apart from the status.
     #[serde(skip)]
     pub details: Vec<Warning>,
@@ -43,20 +38,6 @@ pub struct HealthReport {
     /// When Kafka last acknowledged a source's record, or a sink last accepted one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_progress_ms: Option<i64>,
-}
-
-impl HealthReport {
-    /// The key and the message of each gap.
-    pub fn gaps(&self) -> Vec<(String, String)> {
-        let messages = self.warnings.iter().map_while(|warning| warning.strip_prefix(Health::GAP_PREFIX));
-        self.gap_keys.iter().cloned().zip(messages.map(str::to_owned)).collect()
-    }
-
-    /// The part that a worker of release 0.4 takes over with the task.
-    pub fn only_gaps(&self) -> HealthReport {
-        let warnings = self.warnings.iter().take(self.gap_keys.len()).cloned().collect();
-        HealthReport { warnings, gap_keys: self.gap_keys.clone(), ..Default::default() }
-    }
 }
 
 /// A series of failed attempts.
@@ -186,10 +167,8 @@ impl HealthTracker {
         if state == State::Running && retrying.is_none() && !history.is_on_probation(now_ms()) {
             history.run.hide_unconfirmed_warnings();
         }
-        let (warnings, gap_keys) = history.run.warnings_with_gap_keys();
         HealthReport {
-            warnings: within_limit(warnings),
-            gap_keys,
+            warnings: history.run.warnings(),
             details: history.run.warning_details(),
             retrying,
             last_progress_ms: history.last_progress_ms,
@@ -259,19 +238,6 @@ fn retry_of(health: &Health) -> Option<Retrying> {
     Some(Retrying { since_ms, cause: retry.cause })
 }
 
-fn within_limit(mut warnings: Vec<String>) -> Vec<String> {
-    let mut bytes = 0;
-    let fitting = warnings.iter().take_while(|warning| {
-        bytes += warning.len();
-        bytes <= WARNINGS_BYTES_MAX
-    });
-    let left_out = warnings.split_off(fitting.count()).len();
-    if left_out > 0 {
-        warnings.push(format!("The worker's log has further warnings: {left_out}."));
-    }
-    warnings
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -320,11 +286,5 @@ mod tests {
         assert_eq!(tracker.report(State::Running).warnings, ["rows are hidden"]);
         tracker.of_run().recovered();
         assert!(tracker.report(State::Running).warnings.is_empty());
-    }
-
-    #[test]
-    fn warnings_fit_into_a_record() {
-        let shown = within_limit(vec!["x".repeat(2000); 100]);
-        assert_eq!(shown[16..], ["The worker's log has further warnings: 84."]);
     }
 }

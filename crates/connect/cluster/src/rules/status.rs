@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::config_record::{Unreadable, parse_value};
 use super::job::Job;
-use super::warnings::{Acknowledgement, StoredWarnings};
+use super::warnings::{Acknowledgement, OldGaps, StoredWarnings};
 
 /// A state by its name, for serde.
 pub mod state_name {
@@ -40,9 +40,11 @@ pub struct Status {
     /// The job has failed permanently with this version of its connector's config. `trace` has the cause.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub permanent_for_config: Option<String>,
-    /// The job's warnings have a record of their own. Those in `health` are only for workers of release 0.4.
+    /// The job's warnings have a record of their own. Kafka's workers never set this.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_warnings_record: bool,
+    #[serde(flatten)]
+    pub old_gaps: OldGaps,
     #[serde(flatten)]
     pub health: HealthReport,
 }
@@ -52,9 +54,9 @@ impl Status {
         self.permanent_for_config.is_some()
     }
 
-    /// Whether the job's next run must know this status. A worker of release 0.4 finds gaps only here.
+    /// Whether the job's next run must know this status.
     pub fn is_lasting(&self) -> bool {
-        self.is_permanent() || !self.health.gap_keys.is_empty()
+        self.is_permanent() || !self.old_gaps.is_empty()
     }
 }
 
@@ -85,7 +87,7 @@ pub enum StatusRecord {
         topic: String,
         found: Option<TopicUse>,
     },
-    /// Kafka's workers and those of release 0.4 skip this record and the next, with a line in their log.
+    /// Kafka's workers skip this record and the next, with a line in their log.
     Warnings(Job, Option<StoredWarnings>),
     Acknowledgement {
         connector: String,
@@ -268,6 +270,7 @@ mod tests {
                 version: None,
                 permanent_for_config: None,
                 has_warnings_record: false,
+                old_gaps: OldGaps::default(),
                 health: HealthReport::default(),
             };
             StatusRecord::Job(Job::task("a", 0), Some(status))

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use aws_lc_rs::digest::{SHA256, digest};
-use connect_worker::{HealthReport, Warning, WarningKind, WarningOrigin};
+use connect_worker::{Warning, WarningKind, WarningOrigin};
 use serde::{Deserialize, Serialize};
 
 use super::job::Job;
@@ -93,17 +93,34 @@ impl StoredWarnings {
     }
 }
 
-/// Adds the warnings of a status that a worker of release 0.4 has written, which has no other record of them.
-pub fn add_from_status(warnings: &mut Vec<Warning>, status: &HealthReport) {
-    let origin = WarningOrigin::ThisRun;
-    for (key, text) in status.gaps() {
-        if !warnings.iter().any(|known| known.key == key && known.text == text) {
-            warnings.retain(|known| known.key != key);
-            warnings.push(Warning { key, text, kind: WarningKind::Gap, count: 1, origin });
-        }
+/// The gaps that release 0.4 has stored in a job's status. They stay there until the job runs again.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OldGaps {
+    /// The gaps come first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    warnings: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    gap_keys: Vec<String>,
+}
+
+impl OldGaps {
+    pub fn is_empty(&self) -> bool {
+        self.gap_keys.is_empty()
     }
-    for text in status.warnings.iter().skip(status.gap_keys.len()) {
-        let kind = WarningKind::Condition;
-        warnings.push(Warning { key: text.clone(), text: text.clone(), kind, count: 0, origin });
+
+    pub fn add_to(&self, warnings: &mut Vec<Warning>) {
+        let texts = self.warnings.iter().map_while(|warning| warning.strip_prefix("Gap in the input: "));
+        for (key, text) in self.gap_keys.iter().cloned().zip(texts.map(str::to_owned)) {
+            if !warnings.iter().any(|known| known.key == key && known.text == text) {
+                warnings.retain(|known| known.key != key);
+                warnings.push(Warning {
+                    key,
+                    text,
+                    kind: WarningKind::Gap,
+                    count: 1,
+                    origin: WarningOrigin::ThisRun,
+                });
+            }
+        }
     }
 }
