@@ -22,9 +22,9 @@ use crate::table::{KTable, TableStore};
 /// # Nulls
 ///
 /// The closures of the `_nullable` operators get every record, with `None` for a null key or value, as in Java. The other
-/// closures see a null only if the stream's type is an `Option`. Otherwise a record without a value passes `filter`,
-/// `peek`, `map_values` and `flat_map_values` unseen, goes to the default branch of `split`, and is dropped by `map`,
-/// `flat_map`, `select_key` and `group_by`. For a missing key these closures get an empty text or zero. Each such null
+/// closures see a null only if the stream's type is an `Option`. Otherwise a record without a value passes `peek`,
+/// `map_values` and `flat_map_values` unseen, and is dropped by `map`, `flat_map` and `group_by`. For a missing key these
+/// closures get an empty text or zero. Each such null
 /// is counted in `TaskMetrics::unseen_nulls` and logged, and is an error with `barnabas.unseen.nulls=fail`.
 ///
 /// ```

@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use streams_topology::{BoxError, Item, NullPart, Record, TaskContext};
+use streams_topology::Item;
 
 use super::KStream;
 use crate::graph::{Effect, Kind, Make};
-use crate::nulls::shown;
 use crate::step::{pass, step};
 
-type Predicate<K, V> = Arc<dyn Fn(&mut TaskContext, &Record<K, V>) -> Result<bool, BoxError> + Send + Sync>;
+type Predicate<K, V> = Arc<dyn Fn(Option<&K>, Option<&V>) -> bool + Send + Sync>;
 
 /// A stream that is being split. Each record goes to the first branch whose predicate is true for it, or else to the
 /// default branch if there is one.
@@ -52,21 +51,7 @@ impl<K: Item, V: Item> BranchedKStream<K, V> {
         &mut self,
         predicate: impl Fn(Option<&K>, Option<&V>) -> bool + Send + Sync + 'static,
     ) -> KStream<K, V> {
-        self.predicates
-            .push(Arc::new(move |_, record| Ok(predicate(record.key.as_ref(), record.value.as_ref()))));
-        self.add_branch(self.predicates.len())
-    }
-
-    /// The records with a value that no earlier branch takes and for which `predicate` is true.
-    #[deprecated(note = "a record without a value never takes this branch: use `branch_nullable`")]
-    pub fn branch(&mut self, predicate: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> KStream<K, V> {
-        self.predicates.push(Arc::new(move |context, record| match &record.value {
-            Some(value) => Ok(predicate(&*shown(context, record.key.as_ref())?, value)),
-            None => {
-                let effect = "the record skips a branch without a call of its predicate";
-                context.note_unseen_null(NullPart::Value, effect, "use branch_nullable").map(|()| false)
-            }
-        }));
+        self.predicates.push(Arc::new(predicate));
         self.add_branch(self.predicates.len())
     }
 
@@ -92,11 +77,9 @@ impl<K: Item, V: Item> BranchedKStream<K, V> {
 /// `branches` has a name for each predicate, and then the name of the default branch if there is one.
 fn router<K: Item, V: Item>(predicates: Vec<Predicate<K, V>>, branches: Vec<String>) -> Make {
     step::<K, V, K, V>(Arc::new(move |context, record, _| {
-        let mut chosen = 0;
-        while chosen < predicates.len() && !predicates[chosen](context, &record)? {
-            chosen += 1;
-        }
-        match branches.get(chosen) {
+        let taken =
+            predicates.iter().position(|predicate| predicate(record.key.as_ref(), record.value.as_ref()));
+        match branches.get(taken.unwrap_or(predicates.len())) {
             Some(branch) => Ok(context.forward_to(branch, record)?),
             None => Ok(()),
         }

@@ -13,29 +13,6 @@ use crate::nulls::{drop_unseen, mapped_without_key, pass_unseen, selected, shown
 use crate::step::{forward, step};
 
 impl<K: Item, V: Item> KStream<K, V> {
-    /// Keeps the records for which `predicate` is true, and all records without a value.
-    #[deprecated(note = "a record without a value passes whatever the predicate is: use `filter_nullable`")]
-    pub fn filter(&self, predicate: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> KStream<K, V> {
-        self.filtered(Box::new(move |key, value| Ok(predicate(key, value))))
-    }
-
-    /// Keeps the records for which `predicate` is false, and all records without a value.
-    #[deprecated(note = "a record without a value passes whatever the predicate is: use `filter_nullable`")]
-    pub fn filter_not(&self, predicate: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> KStream<K, V> {
-        self.filtered(Box::new(move |key, value| Ok(!predicate(key, value))))
-    }
-
-    /// [`filter`](Self::filter) with a predicate that can fail.
-    #[deprecated(
-        note = "a record without a value passes whatever the predicate is: use `try_filter_nullable`"
-    )]
-    pub fn try_filter(
-        &self,
-        predicate: impl Fn(&K, &V) -> Result<bool, BoxError> + Send + Sync + 'static,
-    ) -> KStream<K, V> {
-        self.filtered(Box::new(predicate))
-    }
-
     /// Calls `action` for each record with a value, and passes all records on.
     pub fn peek(&self, action: impl Fn(&K, &V) + Send + Sync + 'static) -> KStream<K, V> {
         let action = move |key: &K, value: &V| {
@@ -123,17 +100,6 @@ impl<K: Item, V: Item> KStream<K, V> {
         self.flat_mapping_values(move |_, _, value| mapper(value))
     }
 
-    /// Replaces each key, and drops the records without a value.
-    #[deprecated(
-        note = "a record without a value is dropped, so a deletion never arrives: use `select_key_nullable`"
-    )]
-    pub fn select_key<KOut: Item>(
-        &self,
-        selector: impl Fn(&K, &V) -> KOut + Send + Sync + 'static,
-    ) -> KStream<KOut, V> {
-        self.with_selected_key(selector)
-    }
-
     /// Replaces each key and value. A record without a value is an error. For a missing key the mapper gets an empty text
     /// or zero, which becomes a null again if it is returned; the mapper then runs twice.
     /// [`map_nullable`](Self::map_nullable) gives both nulls to the mapper.
@@ -178,10 +144,6 @@ impl<K: Item, V: Item> KStream<K, V> {
             let key = selected(context, record.key.as_ref(), |key| selector(key, value))?;
             forward(context, record.with_key(key))
         })))
-    }
-
-    fn filtered(&self, keeps: Test<K, V>) -> KStream<K, V> {
-        self.keeping_records("KSTREAM-FILTER-", "use filter_nullable", keeps)
     }
 
     fn keeping_records(&self, prefix: &str, remedy: &'static str, keeps: Test<K, V>) -> KStream<K, V> {

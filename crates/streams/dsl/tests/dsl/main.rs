@@ -1,8 +1,5 @@
 //! Tests of the DSL through its public interface.
 
-// The released operators must keep their results.
-#![allow(deprecated)]
-
 mod failures;
 mod fuzz;
 mod interop;

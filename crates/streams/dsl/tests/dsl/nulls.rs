@@ -43,19 +43,6 @@ fn check(nullable: impl Fn(Plain) -> Plain, java: impl Fn(KStream<Text, Text>) -
 
 #[test]
 fn nullable_operators_give_javas_results() {
-    check(|all| all.filter_nullable(|_, _| false), |all| all.filter(|_, _| false));
-    check(
-        |all| all.filter_nullable(|key, value| key.is_none() || value.is_none()),
-        |all| all.filter(|key, value| key.is_none() || value.is_none()),
-    );
-    check(
-        |all| all.split().branch_nullable(|key, _| key.is_some_and(|key| key == "k")),
-        |all| all.split().branch(|key, _| key.as_deref() == Some("k")),
-    );
-    check(
-        |all| all.select_key_nullable(|key, _| key.map(|key| key.to_uppercase())),
-        |all| all.select_key(|key, _| key.as_ref().map(|key| key.to_uppercase())),
-    );
     check(|all| all.map_nullable(|key, value| (value, key)), |all| all.map(|key, value| (value, key)));
     check(
         |all| all.flat_map_nullable(|key, value| [(value, None), (None, key)]),
@@ -95,11 +82,8 @@ fn every_other_operator_counts_the_nulls_that_its_closure_misses_and_can_fail() 
         let latest = all.group_by_key().windowed_by(windows).reduce(|_, value| value.clone());
         latest.to_stream().map(|window, value| (window.key, value))
     };
-    let cases: [(Program, u64); 11] = [
-        (|all| all.filter(|_, _| false), 4),
+    let cases: [(Program, u64); 8] = [
         (|all| all.peek(|_, _| ()), 4),
-        (|all| all.split().branch(|_, _| true), 4),
-        (|all| all.select_key(|_, value| value.clone()), 4),
         (|all| all.group_by(|_, value| value.clone()).reduce(|all, _| all).to_stream(), 4),
         (|all| all.map(|key, value| (key, value)), 4),
         (|all| all.flat_map(|key, value| [(key, value)]), 4),
@@ -129,7 +113,10 @@ fn a_null_key_finds_no_row_but_a_zero_in_the_value_does() {
     stream.join_global(&global, |key, _| *key, |_, row| format!("inner {row}")).to("out");
     stream.left_join_global(&global, |key, _| *key, |_, row| format!("left {row:?}")).to("out");
     stream.join_global(&global, |_, value| *value, |_, row| format!("by value {row}")).to("out");
-    stream.select_key(|key, _| *key).join_table(&table, |_, row| format!("selected {row}")).to("out");
+    stream
+        .select_key_nullable(|key, _| key.copied())
+        .join_table(&table, |_, row| format!("selected {row}"))
+        .to("out");
     let driver = TestDriver::new(&builder.build().unwrap()).unwrap();
     for topic in ["global", "table"] {
         driver.input_topic::<i64, String>(topic).pipe(0, "zero").unwrap();

@@ -69,25 +69,14 @@ fn a_null_value_passes_operators_that_keep_keys_and_a_null_key_stays_null() {
         with_nulls(|stream| stream.flat_map_values_with_key(|key, value| [format!("{key}!{value}")])),
         marked
     );
-    assert_eq!(
-        with_nulls(|stream| stream.filter(|key, _| key.is_empty())),
-        (vec![row("null", "v"), row("k", "null")], 0)
-    );
-    let rest = |stream: KStream<String, String>| {
-        let mut split = stream.split();
-        split.branch(|_, _| true);
-        split.default_branch()
-    };
-    assert_eq!(with_nulls(rest), (vec![row("k", "null")], 0));
 }
 
 #[test]
 fn operators_that_need_a_value_drop_and_count_a_null() {
     assert_eq!(
         with_nulls(|stream| stream.map(|key, value| (value, key))),
-        (vec![row("v", "k"), row("v", "")], 1)
+        (vec![row("v", "k"), row("v", "null")], 1)
     );
-    assert_eq!(with_nulls(|stream| stream.select_key(|_, value| value.clone())), (vec![row("v", "v"); 2], 1));
     let reduced =
         |stream: KStream<String, String>| stream.group_by_key().reduce(|all, value| all + value).to_stream();
     assert_eq!(with_nulls(reduced), (vec![row("k", "v")], 2));
@@ -113,7 +102,7 @@ fn a_closure_can_ask_for_the_deletions_of_a_table() {
 #[test]
 fn a_null_key_without_an_empty_value_is_an_error_that_names_the_remedy() {
     let builder = StreamsBuilder::new();
-    builder.stream::<Json<Vec<i32>>, String>("in").filter(|_, _| true);
+    builder.stream::<Json<Vec<i32>>, String>("in").peek(|_, _| ());
     let error = uncached(&builder).input_topic::<String, String>("in").pipe_value("v").unwrap_err();
     assert!(error.to_string().contains("give the stream the key type Option<"), "{error}");
 }

@@ -82,6 +82,10 @@ fn some(text: &str) -> Text {
     Some(text.to_owned())
 }
 
+fn flat(value: Option<&Text>) -> Text {
+    value.cloned().flatten()
+}
+
 fn sum(value: &Text) -> usize {
     text(value).bytes().map(usize::from).sum()
 }
@@ -272,11 +276,11 @@ impl<'a> Word<'a> {
 
     fn split(&self, stream: &Stream) -> Vec<Operand> {
         let mut split = named!(self, named, stream.split());
-        let mut first = split.branch(|_, value| sum(value).is_multiple_of(3));
+        let mut first = split.branch_nullable(|_, value| sum(&flat(value)).is_multiple_of(3));
         if let Some(name) = self.options.get("branch") {
             first = first.named(name);
         }
-        let second = split.branch(|_, value| sum(value).is_multiple_of(2));
+        let second = split.branch_nullable(|_, value| sum(&flat(value)).is_multiple_of(2));
         let rest = self.has("default").then(|| split.default_branch());
         [first, second].into_iter().chain(rest).map(Operand::Stream).collect()
     }
@@ -286,12 +290,12 @@ impl<'a> Word<'a> {
         let stores: &[&dyn AsRef<StoreSpec>] = if self.argument.is_empty() { &[] } else { &[&store] };
         let grouped = named!(self, name, Grouped::new());
         self.stream(match self.operator {
-            "filter" => stream.filter(|_, value| !sum(value).is_multiple_of(4)),
-            "filterNot" => stream.filter_not(|_, value| sum(value) % 4 == 1),
+            "filter" => stream.filter_nullable(|_, value| !sum(&flat(value)).is_multiple_of(4)),
+            "filterNot" => stream.filter_nullable(|_, value| sum(&flat(value)) % 4 != 1),
             "mapValues" => stream.map_values(|value| marked(&value, "m")),
             "flatMap" => stream.flat_map(|key, value| [(key_of(&value), value), (some("a"), key.text())]),
             "flatMapValues" => stream.flat_map_values(|value| vec![value.clone(); sum(&value) % 3]),
-            "selectKey" => stream.select_key(|_, value| key_of(value)),
+            "selectKey" => stream.select_key_nullable(|_, value| Some(key_of(&flat(value)))),
             "peek" => stream.peek(|_, _| {}),
             "process" => stream.process(|| Rekey, stores),
             "processValues" => stream.process_values(|| Mark, stores),

@@ -14,7 +14,7 @@ fn stream(builder: &StreamsBuilder, topic: &str) -> Stream {
 }
 
 fn rekeyed(builder: &StreamsBuilder, topic: &str) -> Stream {
-    stream(builder, topic).select_key(|_, value| value.clone())
+    stream(builder, topic).select_key_nullable(|_, value| value.cloned())
 }
 
 fn grouped(builder: &StreamsBuilder) -> KGroupedStream<String, String> {
@@ -95,7 +95,8 @@ fn program(title: &str, builder: &StreamsBuilder) -> Terminal {
                 .repartition_with(Repartitioned::named("rp").partitions(3))
                 .split()
                 .named("br-");
-            let (one, other) = (split.branch(|_, _| true).named("a"), split.branch(|_, _| true));
+            let one = split.branch_nullable(|_, _| true).named("a");
+            let other = split.branch_nullable(|_, _| true);
             split.default_branch();
             one.merge(&other).to("out")
         }
