@@ -99,11 +99,6 @@ impl ApiKey {
         self.row().before
     }
 
-    /// The first name of `previous_stable_versions`.
-    pub const fn versions_before(self) -> Versions {
-        self.previous_stable_versions()
-    }
-
     pub const fn is_flexible(self, version: i16) -> bool {
         version >= self.row().flexible_from
     }

@@ -32,8 +32,6 @@ pub use header::{HEADER_SIZE, Header, LOG_OVERHEAD, MAGIC, NO_SEQUENCE, NO_TIMES
 pub use patch::PatchedHeader;
 pub use rebuild::{RebuildError, RebuildOptions, rebuild};
 pub use record::{Record, RecordHeader, RecordHeaders, Records};
-/// The first name of `RecordClass`.
-pub use refusal::RecordClass as RecordText;
 pub use refusal::{LimitedRefusal, RecordClass, RecordFault, RecordRefusal, Refusal};
 pub use retain::retain;
 pub use validate::{Rules, Validated, validate, validate_limited};

@@ -31,7 +31,7 @@ pub struct Notifier {
     /// Whether this process tells of the cluster. The last answer holds while the quorum gives none.
     is_responsible: bool,
     of_cluster: Kept,
-    /// The alerts of `Kind::Finding`. They have their own record, because releases up to 0.4 cannot read it.
+    /// The alerts of `Kind::Finding`. They have their own record, where the previous release looks for them.
     of_findings: Kept,
     of_node: Kept,
     last_ends: Ends,

@@ -7,8 +7,8 @@ use crate::Str;
 use crate::messages::describe_configs_request::{DescribeConfigsRequest, DescribeConfigsResource};
 use crate::messages::describe_configs_response::{DescribeConfigsResourceResult, DescribeConfigsResponse};
 
-/// A failure for each service that has failed recently. After 0.4, the result also has `FINDINGS` and `RELEASE`. The health
-/// check reads them there, because an older broker would refuse and log a key that it does not know.
+/// A failure for each service that has failed recently. The result also has `FINDINGS` and `RELEASE`. The health check,
+/// also that of the previous release, reads them there, where they need only Describe.
 pub const SERVICE_FAILURES: &str = "barnabas.service.failures";
 /// A failure for each broker that this one cannot reach: its id, with `ADDRESS: CAUSE`. The reason is empty while the
 /// probes have no result.
