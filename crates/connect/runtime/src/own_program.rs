@@ -61,26 +61,11 @@ fn run(plugins: Plugins, files: &[PathBuf]) -> Result<(), String> {
 fn start_logging() {
     let first = format!("{SILENT_LIBRARIES},{}", std::env::var("BARNABAS_LOG").as_deref().unwrap_or("warn"));
     let lines = tracing_subscriber::fmt().with_writer(std::io::stderr).with_target(false).with_ansi(false);
-    let lines = lines.log_internal_errors(false).with_env_filter(env_filter(&first)).with_filter_reloading();
+    let lines =
+        lines.log_internal_errors(false).with_env_filter(EnvFilter::new(&first)).with_filter_reloading();
     let handle = lines.reload_handle();
     if lines.try_init().is_ok() {
-        let _ = RELOAD.set(Box::new(move |more| drop(handle.reload(env_filter(&format!("{first},{more}"))))));
-    }
-}
-
-fn env_filter(directives: &str) -> EnvFilter {
-    EnvFilter::new(text::log_filter::with_current_targets(directives))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_directive_may_use_the_former_name_of_a_crate() {
-        let filter = env_filter("warn,connectors::syslog=off,connect_changes=debug,connect::connectors=info");
-        let meant =
-            EnvFilter::new("warn,connect_local::syslog=off,connect_cdc=debug,connect::connectors=info");
-        assert_eq!(filter.to_string(), meant.to_string());
+        let _ =
+            RELOAD.set(Box::new(move |more| drop(handle.reload(EnvFilter::new(format!("{first},{more}"))))));
     }
 }

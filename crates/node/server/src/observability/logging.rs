@@ -15,20 +15,17 @@ const DEFAULT: &str = "warn,server::activity=info";
 /// These log only if a directive names them. Any client can make rustls warn, and the others quote URLs, headers and data.
 const SILENT_LIBRARIES: &str = "rustls=off,ureq=off,rumqttc=off,object_store::client=off";
 
-/// The directories of this crate. They are part of a tracing target, but not of a logger's name.
-const LAYERS: [&str; 6] = ["system", "network", "disks", "observability", "runtime", "startup"];
-
 /// Maps Kafka's logger names to the loggers of the corresponding parts of Barnabas.
 const TARGETS: &[(&str, &str)] = &[
     ("kafka", "server"),
     ("kafka.activity", "server::activity"),
     ("kafka.authorizer.logger", "server::authorizer"),
-    ("kafka.network", "server::reactor"),
-    ("kafka.server", "server::broker"),
-    ("org.apache.kafka.controller", "server::quorum"),
+    ("kafka.network", "server::runtime::reactor"),
+    ("kafka.server", "server::runtime::broker"),
+    ("org.apache.kafka.controller", "server::runtime::quorum"),
     (
         "org.apache.kafka.server.quota.ClientQuotaManager$ThrottledChannelReaper",
-        "server::reactor::throttling",
+        "server::runtime::reactor::throttling",
     ),
 ];
 
@@ -110,18 +107,7 @@ fn reload(change: impl FnOnce(&mut (Option<String>, String))) {
 }
 
 pub fn env_filter(directives: &str) -> EnvFilter {
-    let directives = text::log_filter::with_current_targets(directives);
-    let directives = directives.split(',').map(in_each_layer).collect::<Vec<_>>().join(",");
     EnvFilter::new(format!("{SILENT_LIBRARIES},{directives}").trim_end_matches(','))
-}
-
-/// The logger `server::reactor` has the target `server::runtime::reactor`. The given directive is not kept, because
-/// targets match by prefix, and `server::disk` would select all of `server::disks`.
-fn in_each_layer(directive: &str) -> String {
-    match directive.strip_prefix("server::") {
-        Some(rest) => LAYERS.map(|layer| format!("server::{layer}::{rest}")).join(","),
-        None => directive.to_owned(),
-    }
 }
 
 fn initial_directives() -> String {
@@ -212,44 +198,22 @@ pub fn write(of: ActorId, level: Level, text: &str) {
 
 /// Writes a line about what a client or retention has done.
 pub fn write_activity(text: &str) {
-    tracing::info!(target: "server::runtime::activity", "{text}");
+    tracing::info!(target: "server::activity", "{text}");
 }
 
 /// Writes a line about a request that the authorizer has refused.
 pub fn write_refusal(text: &str) {
-    tracing::warn!(target: "server::runtime::authorizer", "{text}");
+    tracing::warn!(target: "server::authorizer", "{text}");
 }
 
 #[cfg(test)]
 mod tests {
     use std::fs;
-    use std::path::Path;
     use std::sync::Arc;
 
     use actor::event::ShardId;
-    use tracing_subscriber::filter::Targets;
 
     use super::*;
-
-    #[test]
-    fn a_logger_is_named_after_its_module_without_the_layer() {
-        let mut targets = Vec::new();
-        for layer in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap().flatten() {
-            for module in fs::read_dir(layer.path()).into_iter().flatten().flatten() {
-                let module = module.file_name().to_string_lossy().replace(".rs", "");
-                let target = format!("server::{}::{module}::part", layer.file_name().display());
-                targets.push((format!("server::{module}"), target));
-            }
-        }
-        for (chosen, _) in &targets {
-            let filter: Targets =
-                env_filter(&format!("server=warn,{chosen}=debug")).to_string().parse().unwrap();
-            for (name, target) in &targets {
-                let is_selected = filter.would_enable(target, &tracing::Level::DEBUG);
-                assert_eq!(is_selected, name.starts_with(chosen), "{chosen} and {target}");
-            }
-        }
-    }
 
     #[test]
     fn kafkas_loggers_select_the_lines_of_the_actors() {
@@ -294,32 +258,14 @@ mod tests {
     }
 
     #[test]
-    fn filters_may_name_the_former_targets_of_renamed_crates() {
-        for (given, meant) in [
-            ("warn,connectors=debug", "warn,connect_local=debug"),
-            ("connectors::syslog=off,info", "connect_local::syslog=off,info"),
-            ("connect_changes", "connect_cdc"),
-            ("connect_databases[query]=trace", "connect_db_connections[query]=trace"),
-            ("connect_cdc=info,connect_changes=debug", "connect_cdc=debug"),
-            (
-                "connectors_of_mine=info,connect::connectors=off",
-                "connectors_of_mine=info,connect::connectors=off",
-            ),
-        ] {
-            let expected = EnvFilter::new(format!("{SILENT_LIBRARIES},{meant}"));
-            assert_eq!(env_filter(given).to_string(), expected.to_string(), "{given}");
-        }
-    }
-
-    #[test]
     fn filters_are_converted_to_levels_and_back() {
         for (filter, expected, same) in [
             ("warn", vec![("root", "WARN")], "warn"),
             ("Info,server=debug", vec![("kafka", "DEBUG"), ("root", "INFO")], "server=debug,info"),
             (
-                "server::reactor",
+                "server::runtime::reactor",
                 vec![("kafka.network", "TRACE"), ("root", "OFF")],
-                "server::reactor=trace,off",
+                "server::runtime::reactor=trace,off",
             ),
             ("other=error", vec![("other", "ERROR"), ("root", "OFF")], "other=error,off"),
             ("", vec![("root", "OFF")], "off"),
