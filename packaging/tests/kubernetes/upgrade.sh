@@ -3,14 +3,14 @@ helm install barnabas "$OLD_CHART" --set "image.repository=${OLD_IMAGE%:*},image
     --set 'config.log\.retention\.ms=86400000,config.num\.partitons=2,config.advertised\.listeners=PLAINTEXT://localhost:9092'
 soon as anonymous topics create orders --partitions 3 --if-not-exists
 upgrade_fails "security.enabled cannot change" --set security.enabled=true
-upgrade_fails "has ignored listeners" --set config.listeners=PLAINTEXT://:19092
 # The check also works with the old image.
 upgrade_fails "Invalid value 7d" --set 'config.log\.retention\.hours=7d'
 
+old_files=$(field pod/barnabas-0 '.spec.volumes[?(@.name=="config")].configMap.name')
 start_writer anonymous
 timed "the upgrade from the last release" upgrade --set "$new_image,commonLabels.team=shop"
 stop_writer "the upgrade from the last release"
-kubectl get configmap barnabas
+kubectl get configmap "$old_files"
 prints "$IMAGE" field pod/barnabas-0 '.spec.containers[0].image'
 prints retention.ms=86400000 as anonymous topics describe orders
 prints "localhost:9092 in advertised.listeners has no effect" kubectl logs barnabas-0
@@ -18,7 +18,7 @@ prints "localhost:9092 in advertised.listeners has no effect" kubectl logs barna
 start_writer anonymous
 timed "a rolling upgrade" upgrade --set racks.enabled=true,external.type=NodePort,external.allowAnonymous=true
 stop_writer "a rolling upgrade"
-refuses NotFound kubectl get configmap barnabas
+refuses NotFound kubectl get configmap "$old_files"
 [ "$(as anonymous broker list | grep -c east-1)" = 3 ]
 port=$(field service/barnabas-ext '.spec.ports[0].nodePort')
 prints "broker 1 at $HOST_ADDRESS:$(field service/barnabas-ext-1 '.spec.ports[0].nodePort')" kcat -L -b "$HOST_ADDRESS:$port"

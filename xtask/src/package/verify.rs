@@ -16,8 +16,6 @@ use crate::support::shell::{cargo, root};
 use crate::support::{install, release};
 
 const TIME_LIMIT: Duration = Duration::from_secs(3600);
-/// The release from which the image and the chart are upgraded.
-const OLD_RELEASE: &str = release::V0_3;
 
 #[derive(Clone, Copy, ValueEnum)]
 pub enum Test {
@@ -76,9 +74,13 @@ impl Test {
         }
         let mut command = Command::new("bash");
         command.arg(files::source("tests/engine/run.sh")).env("ENGINES", install::container_engines()?);
-        if matches!(self, Test::Docker | Test::Kubernetes) {
-            command.env("OLD_BINARY", release::build(OLD_RELEASE)?);
-            command.env("OLD_CHART", release::source(OLD_RELEASE).join("packaging/helm/barnabas"));
+        if matches!(self, Test::Docker) {
+            // This release has ignored Bitnami's variables, so its data is in another place.
+            command.env("OLD_BINARY", release::build(release::V0_3)?);
+        }
+        if matches!(self, Test::Kubernetes) {
+            command.env("OLD_BINARY", release::build(release::LAST)?);
+            command.env("OLD_CHART", release::source(release::LAST).join("packaging/helm/barnabas"));
         }
         Ok(command)
     }

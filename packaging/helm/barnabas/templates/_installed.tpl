@@ -1,8 +1,7 @@
 {{/* What the cluster has now, as JSON. Tools that only render the chart, such as Argo CD, find nothing. */}}
 {{- define "barnabas.installed" -}}
 {{- $name := include "barnabas.name" . }}
-{{- /* Charts up to 0.3.0 have one ConfigMap, with the name of the nodes. */}}
-{{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state") | default (lookup "v1" "ConfigMap" .Release.Namespace $name) }}
+{{- $state := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-state") }}
 {{- $installed := dict "state" ($state.data | default dict) }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
 {{- $_ := set $installed "replicas" (toString .spec.replicas) }}
@@ -29,8 +28,8 @@ theirs is a lost one. They format it only if `all` is true.
 {{- $state := $installed.state }}
 {{- $given := toString .Values.formatEmptyVolumes }}
 {{- $count := int $state.formattedNodes }}
-{{- /* Charts up to 0.4.0 have no count, and those up to 0.3.0 have the switch in the nodes' file. */}}
-{{- $wasOff := or (eq (toString $state.formatEmptyVolumes) "false") (contains "\nbarnabas.format.on.start=false" (get $state "server.properties")) }}
+{{- /* The chart of 0.4.0 has stored no count. */}}
+{{- $wasOff := eq (toString $state.formatEmptyVolumes) "false" }}
 {{- if and (not $count) (or $wasOff (eq $given "false")) }}
 {{- $count = int $state.replicas | default (int $installed.replicas) | default .Values.replicas }}
 {{- end }}
@@ -51,8 +50,7 @@ change it, because someone may have set the default by hand. Then it stays, beca
 {{- define "barnabas.newMinimum" -}}
 {{- $wanted := include "barnabas.setting" (list . "min.insync.replicas") }}
 {{- $state := (include "barnabas.installed" . | fromJson).state }}
-{{- $oldLine := regexFindAll "(?m)^min\\.insync\\.replicas=.*" (get $state "server.properties") -1 | last | default "" }}
-{{- $before := $state.minimum | default (trimPrefix "min.insync.replicas=" $oldLine) }}
+{{- $before := $state.minimum | default "" }}
 {{- $isGiven := list .Values.config .Values.env | toJson | regexMatch `"(min\.insync\.replicas|KAFKA_MIN_INSYNC_REPLICAS)"` }}
 {{- $mayHaveChanged := empty $before | ternary $isGiven (ne $before $wanted) }}
 {{- if and (or $mayHaveChanged $state.storedMinimum) (regexMatch "^[0-9]+$" $wanted) (not (include "barnabas.lacksCredentials" .)) }}

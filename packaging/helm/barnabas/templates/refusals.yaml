@@ -14,6 +14,9 @@
 {{- $labels := .metadata.labels | default dict }}
 {{- $isOfRelease := and (hasPrefix "barnabas" (get $labels "app.kubernetes.io/name")) (eq (get $labels "app.kubernetes.io/instance") $.Release.Name) }}
 {{- if and $isOfRelease (.data).controllers (eq (.data.chart | default $.Chart.Name) $.Chart.Name) }}
+{{- if not (hasSuffix "-state" .metadata.name) }}
+{{- fail "The installed chart is older than 0.4.0. Upgrade to the chart of 0.5.0 first" }}
+{{- end }}
 {{- fail (printf "fullnameOverride cannot change after the installation, because the volumes have that name: set it to %s" (trimSuffix "-state" .metadata.name)) }}
 {{- end }}
 {{- end }}
@@ -36,11 +39,6 @@
 {{- end }}
 {{- if and (not $installed.isRunning) (gt (int $state.replicas) (int .Values.replicas)) (include "barnabas.removesBrokers" .) }}
 {{- fail (printf "Stopped brokers cannot hand over their replicas. Upgrade with replicas=%s first, and then lower it" $state.replicas) }}
-{{- end }}
-{{- /* Only charts up to 0.3.0 have the start script there. */}}
-{{- $listeners := include "barnabas.setting" (list . "listeners") | upper | nospace }}
-{{- if and $installed.isRunning $state.start $listeners (not (regexMatch "(^|,)PLAINTEXT://[^,]*:9092(,|$)" $listeners)) }}
-{{- fail (print "The installed chart has ignored listeners, and serves PLAINTEXT://:9092. Remove the setting, or add that listener. To replace it: " (include "barnabas.fullRestart" .)) }}
 {{- end }}
 {{- /* Kubernetes stores 1024Mi as 1Gi, so the earlier value counts too. */}}
 {{- if and $installed.size $state.size (not (has .Values.storage.size (list $installed.size $state.size))) }}
