@@ -1,4 +1,4 @@
-//! A Streams application that counts by JSON keys. It compiles with the last release and with the working tree.
+//! A Streams application that counts by JSON keys. It compiles with release 0.2.0 and with the working tree.
 //! Arguments: the broker, the state directory, and the number of this round. Each round adds one record for each key.
 
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-"""Sources go on from the offsets and the history of the last release. `cargo xtask interop upgrade` runs this."""
+"""Sources go on from the offsets and the history of a release. `cargo xtask interop upgrade` runs this."""
 
 import json
 import os
@@ -31,7 +31,8 @@ def source(kind, database, kafka, name):
 
 
 @pytest.mark.parametrize("kind", ["postgres", "mariadb", "mysql", "query"])
-def test_an_upgrade_and_a_downgrade_neither_skip_nor_repeat_a_row(request, kind, kafka, name, folder):
+@pytest.mark.parametrize("programs", [[OldWorker, Worker], [OldWorker, Worker] * 2], ids=["forward", "back"])
+def test_another_release_neither_skips_nor_repeats_a_row(request, programs, kind, kafka, name, folder):
     database = Database(request.getfixturevalue("postgres" if kind == "query" else kind), name)
     database.sql("create table t (id serial primary key, word varchar(9))")
     config, topic = source(kind, database, kafka, name)
@@ -47,7 +48,7 @@ def test_an_upgrade_and_a_downgrade_neither_skip_nor_repeat_a_row(request, kind,
         values = [json.loads(record.value()) for record in kafka.records(topic, len(words))]
         return [value.get("after", value)["word"] for value in values]
 
-    for step, program in enumerate([OldWorker, Worker, OldWorker, Worker]):
+    for step, program in enumerate(programs):
         insert(f"stopped {step}")
         with program(folder / f"worker-{step}", kafka, name) as worker:
             worker.run_connector(name, config)

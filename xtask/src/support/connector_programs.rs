@@ -26,8 +26,9 @@ pub fn run_with_binary(name: &str, options: &[&str], arguments: &[String]) -> Re
 }
 
 /// Tests that sources go on from what the binary `old` has stored.
-pub fn test_upgrade(old: &Path) -> Result<()> {
-    let mut pytest = module("pytest", &["tests/test_upgrade.py"])?;
+/// `way` is `forward`, or `back` to go there and back.
+pub fn test_upgrade(old: &Path, way: &str) -> Result<()> {
+    let mut pytest = module("pytest", &["tests/test_upgrade.py", "-k", way])?;
     pytest.env("BARNABAS_BINARY", std::path::absolute(subject::binary()?)?);
     finish(pytest.env("BARNABAS_OLD_BINARY", std::path::absolute(old)?))
 }

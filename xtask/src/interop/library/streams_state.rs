@@ -1,5 +1,5 @@
-//! Builds one Streams application against release 0.2.0 and against the working tree, and lets the two take turns on
-//! the same state. Its keys are JSON objects, whose bytes depend on the feature `preserve_order` of `serde_json`.
+//! Builds one Streams application against release 0.2.0 and against the working tree, and lets the second continue on
+//! the state of the first. Its keys are JSON objects, whose bytes depend on the feature `preserve_order` of `serde_json`.
 
 use std::fs;
 use std::path::Path;
@@ -17,8 +17,8 @@ use crate::support::topic::Topic;
 const RELEASE: &str = release::V0_2;
 
 /// The program, its state directory, and whether it must restore its store from the changelog.
-const ROUNDS: [(&str, &str, bool); 4] =
-    [("old", "first", false), ("new", "first", false), ("new", "second", true), ("old", "second", false)];
+const ROUNDS: [(&str, &str, bool); 3] =
+    [("old", "first", false), ("new", "first", false), ("new", "second", true)];
 
 pub fn check() -> Result<()> {
     let folder = root().join("target/streams-state");

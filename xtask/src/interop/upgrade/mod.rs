@@ -1,6 +1,7 @@
 //! `cargo xtask interop upgrade`: does a rolling upgrade from the last release while a producer writes, uses the new features,
 //! and then does a rolling downgrade. A group reads after each step, and must get every record once and in order. With
 //! `--from-kafka` the old nodes are Apache Kafka, so the run follows the steps of `docs/operations/migrate-from-kafka.md`.
+//! From an earlier release, all nodes stop before the upgrade, and there is no way back.
 
 mod forwarding;
 mod java_program;
@@ -57,7 +58,7 @@ const TRANSACTIONAL_RECORDS: usize = 300;
 
 #[derive(Args)]
 pub struct Upgrade {
-    /// The commit of the release to begin and end with
+    /// The commit of the release to begin with. Only the last one has a rolling upgrade and a way back
     #[arg(long, default_value = release::LAST, value_parser = release::ALL)]
     from: String,
     /// The binary of that release [default: built from its commit]
@@ -112,10 +113,11 @@ impl Upgrade {
         {
             call(&servers, &format!("kafka-topics --create --topic {topic}"))?;
         }
+        if self.from != release::LAST {
+            return self.open_stored_data(&mut nodes, &old);
+        }
         // The old program commits transactions with the same transactional id, before and after the new one runs.
-        let has_transactions = self.from != release::V0_1;
-        let commit_with_old = || if has_transactions { commit_transactions(&servers) } else { Ok(0) };
-        let committed_before = commit_with_old()?;
+        let committed_before = commit_transactions(&servers)?;
         let mut clients =
             self.from_kafka.map(|release| KafkaClients::start(&mut nodes, release, &folder)).transpose()?;
         let is_done = AtomicBool::new(false);
@@ -129,13 +131,49 @@ impl Upgrade {
             clients.finish(&mut nodes)?;
         }
         read_numbers(&servers, GROUP, read, written - read)?;
-        check_topics(&servers, written, committed_before + TRANSACTIONAL_RECORDS + commit_with_old()?)?;
+        check_topics(
+            &servers,
+            written,
+            committed_before + TRANSACTIONAL_RECORDS + commit_transactions(&servers)?,
+        )?;
         println!(
             "upgrade: {written} records, groups, transactions and a cleaned log survived the upgrade and the way back"
         );
         match old {
-            // The first release has no Connect.
-            Program::Barnabas(old) if self.from != release::V0_1 => connector_programs::test_upgrade(&old),
+            Program::Barnabas(old) => connector_programs::test_upgrade(&old, "back"),
+            Program::Kafka(_) => Ok(()),
+        }
+    }
+
+    /// Lets `old` write, stops all nodes, and continues with the new program on the same directories.
+    fn open_stored_data(&self, nodes: &mut Nodes, old: &Program) -> Result<()> {
+        let servers = nodes.bootstrap(None);
+        // The first release has neither transactions nor Connect.
+        let is_first = self.from == release::V0_1;
+        let is_done = AtomicBool::new(false);
+        let written = thread::scope(|scope| {
+            let producer = scope.spawn(|| produce(&servers, &is_done));
+            let read = read_numbers(&servers, GROUP, 0, READ_PER_STEP);
+            thread::sleep(Duration::from_secs(1));
+            is_done.store(true, Ordering::Relaxed);
+            read.and(producer.join().expect("the producer does not panic"))
+        })?;
+        let committed = if is_first { 0 } else { commit_transactions(&servers)? };
+        let before = finalized_levels(nodes)?;
+        // The last nodes have no quorum that could confirm a shutdown. They also leave logs to recover.
+        nodes.node(1)?.stop()?;
+        nodes.0.iter_mut().for_each(Node::kill);
+        let new = Program::Barnabas(binary()?);
+        nodes.0.iter_mut().try_for_each(|node| new.start(node))?;
+        nodes.until("three brokers", |nodes| Ok((nodes.brokers(&servers)? == 3).then_some(())))?;
+        until_in_sync(nodes, &servers)?;
+        let after = finalized_levels(nodes)?;
+        ensure!(before == after, "the upgrade has changed the feature levels from {before:?} to {after:?}");
+        read_numbers(&servers, GROUP, READ_PER_STEP, written - READ_PER_STEP)?;
+        check_topics(&servers, written, committed + commit_transactions(&servers)?)?;
+        println!("upgrade: {written} records, a group and transactions survived the upgrade");
+        match old {
+            Program::Barnabas(old) if !is_first => connector_programs::test_upgrade(old, "forward"),
             _ => Ok(()),
         }
     }
@@ -235,12 +273,7 @@ fn roll(
         }
         program.start(node)?;
         let own = node.settings.bootstrap();
-        nodes.until("all replicas in sync", |_| {
-            Ok(call(&own, "kafka-topics --describe --under-replicated-partitions")?
-                .trim()
-                .is_empty()
-                .then_some(()))
-        })?;
+        until_in_sync(nodes, &own)?;
         nodes.until("a quorum without lag", |nodes| {
             Ok(nodes.describe(None)?.iter().all(|replica| replica.lag == 0).then_some(()))
         })?;
@@ -249,6 +282,13 @@ fn roll(
         }
     }
     Ok(())
+}
+
+fn until_in_sync(nodes: &mut Nodes, servers: &str) -> Result<()> {
+    nodes.until("all replicas in sync", |_| {
+        let lagging = call(servers, "kafka-topics --describe --under-replicated-partitions")?;
+        Ok(lagging.trim().is_empty().then_some(()))
+    })
 }
 
 /// Writes increasing numbers to the topics `numbers` and `table` until `is_done` is set. Returns how many numbers were
@@ -294,7 +334,7 @@ fn read_numbers(servers: &str, group_options: &str, first: u64, count: u64) -> R
     Ok(())
 }
 
-/// Checks that, after the downgrade, the old brokers serve the data that the new version committed and compacted.
+/// Checks that the brokers serve the data that both programs have committed and compacted.
 fn check_topics(servers: &str, written: u64, transactional: usize) -> Result<()> {
     let options = "--from-beginning --isolation-level read_committed --timeout-ms 15000";
     let read = |topic: &str| call(servers, &format!("kafka-console-consumer --topic {topic} {options}"));
