@@ -57,6 +57,7 @@ impl From<rules::Error> for RunError {
             rules::Error::Unanswered(text) => client::Error::TimedOut(text).into(),
             rules::Error::Unsupported(api) => client::Error::Unsupported(api).into(),
             rules::Error::Unusable(text) => client::Error::Config(text).into(),
+            rules::Error::Tls(text) => client::Error::Tls(text.into()).into(),
             rules::Error::MissingSourceTopics(names) => RunError::MissingSourceTopics(names),
             rules::Error::Partitions(text) => RunError::Partitions(text),
             rules::Error::Group(text) => RunError::Group(text),
@@ -70,6 +71,7 @@ pub(crate) fn for_rules(error: impl Into<RunError>) -> rules::Error {
     match error.into() {
         RunError::Cluster(client::Error::Broker(code, text)) => rules::Error::Broker(code, text),
         RunError::Cluster(client::Error::Unsupported(api)) => rules::Error::Unsupported(api),
+        RunError::Cluster(client::Error::Tls(reason)) => rules::Error::Tls(reason.to_string()),
         RunError::Cluster(error) if error.is_retriable() => rules::Error::Unanswered(error.to_string()),
         RunError::MissingSourceTopics(names) => rules::Error::MissingSourceTopics(names),
         RunError::Partitions(text) => rules::Error::Partitions(text),

@@ -9,7 +9,8 @@ use client::messages::{
     HeartbeatResponse, JoinGroupResponse, StreamsGroupDescribeRequest, StreamsGroupDescribeResponse,
     StreamsGroupHeartbeatResponse, SyncGroupResponse,
 };
-use client::{ApiRequest, Cluster, Connection, CoordinatorKind, Error, ErrorCode, Uuid};
+use client::raw::{Connection, CoordinatorKind};
+use client::{ApiRequest, Cluster, Error, ErrorCode, Uuid};
 
 use crate::config::Protocol;
 use crate::error::for_rules;
@@ -71,7 +72,7 @@ impl Driver {
         let created =
             until_leaving(&link, lookups::create_internal_topics(&self.shared.admin, &self.shared.topics))
                 .await;
-        if let Err(error @ rules::Error::Unusable(_)) = created {
+        if let Err(error @ (rules::Error::Unusable(_) | rules::Error::Tls(_))) = created {
             link.handover().fail(error);
             return link.thread.raise();
         }

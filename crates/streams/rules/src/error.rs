@@ -17,6 +17,9 @@ pub enum Error {
     /// The request cannot be made with these settings, or its bytes are invalid.
     #[error("{0}")]
     Unusable(String),
+    /// The TLS handshake was refused.
+    #[error("{0}")]
+    Tls(String),
     /// The names of the source topics that do not exist.
     #[error("missing source topics: {0}")]
     MissingSourceTopics(String),
