@@ -2,7 +2,7 @@
 
 use std::io::Read;
 
-use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8, UTF_16BE, UTF_16LE};
+use encoding_rs::{Decoder, DecoderResult, Encoding};
 
 use crate::{Error, Input};
 
@@ -127,7 +127,11 @@ impl<'a> TextReader<'a> {
         let mut bytes = Vec::with_capacity(CHUNK_BYTES as usize);
         (&mut *self.input).take(CHUNK_BYTES).read_to_end(&mut bytes).map_err(Error::input)?;
         if is_start {
-            self.state = State::Text(self.encoding.unwrap_or(detect_encoding(&bytes)?).new_decoder());
+            refuse_archive(&bytes)?;
+            let refuse =
+                |reason| Error::Input(format!("{reason}. For UTF-16, you can instead name its --encoding"));
+            let (encoding, _) = text::encoding_of(&bytes, self.encoding).map_err(refuse)?;
+            self.state = State::Text(encoding.new_decoder_with_bom_removal());
         }
         let decoder = match &mut self.state {
             State::Text(decoder) => decoder,
@@ -156,18 +160,12 @@ impl<'a> TextReader<'a> {
     }
 }
 
-/// The decoder itself follows a byte order mark.
-fn detect_encoding(start: &[u8]) -> Result<&'static Encoding, Error> {
+fn refuse_archive(start: &[u8]) -> Result<(), Error> {
     match start {
         [b'P', b'K', 3, 4, ..] => {
             Err(Error::input("this is a workbook or an archive. Save the sheet as CSV"))
         }
         [0x1f, 0x8b, ..] => Err(Error::input("this is compressed with gzip. Decompress it first")),
-        [0xff, 0xfe, 0, 0, ..] | [0, 0, 0xfe, 0xff, ..] => {
-            Err(Error::input("this is UTF-32. Save it as UTF-8"))
-        }
-        [1..=127, 0, ..] => Ok(UTF_16LE),
-        [0, 1..=127, ..] => Ok(UTF_16BE),
-        _ => Ok(UTF_8),
+        _ => Ok(()),
     }
 }

@@ -14,6 +14,6 @@ mod plural;
 pub mod properties;
 pub mod variables;
 
-pub use encoding::{decode, trim};
+pub use encoding::{decode, encoding_of, trim};
 pub use fault::Fault;
 pub use plural::plural;

@@ -1,24 +1,20 @@
-//! The encodings of text files and syslog messages. The key `encoding` names one. Without it, text is UTF-8 unless its
-//! first bytes say otherwise. A file stops at invalid bytes, and a message, which cannot be read again, gives a warning.
+//! The encodings of text files and syslog messages. The key `encoding` names one. Without it, text is UTF-8 unless it
+//! has a byte order mark. A file stops at invalid bytes, and a message, which cannot be read again, gives a warning.
 
 use bytes::Bytes;
 use connect_api::{
     Config, ConfigDef, ConfigError, ConfigValue, Error, Health, Key, Loss, Result, Str, refusal,
 };
+use encoding_rs::{UTF_8, UTF_16BE, UTF_16LE, X_USER_DEFINED};
 
 const KEY: &str = "encoding";
 const ERRORS_KEY: &str = "encoding.errors";
 /// The longest character in any of the encodings.
 const CHARACTER_BYTES_MAX: usize = 4;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Encoding {
-    Utf8,
-    Utf16Little,
-    Utf16Big,
-    /// It has no state, and the bytes of CR and LF are never a part of another character.
-    Legacy(&'static encoding_rs::Encoding),
-}
+/// UTF-16, or an encoding without state in which the bytes of CR and LF are never a part of another character.
+#[derive(Clone, Copy)]
+pub struct Encoding(&'static encoding_rs::Encoding);
 
 fn key() -> Key {
     let doc =
@@ -80,35 +76,19 @@ impl Encoding {
             _ => name,
         };
         let encoding = encoding_rs::Encoding::for_label(label.as_bytes())?;
-        match encoding.name() {
-            "UTF-8" => Some(Encoding::Utf8),
-            "UTF-16LE" => Some(Encoding::Utf16Little),
-            "UTF-16BE" => Some(Encoding::Utf16Big),
-            "x-user-defined" => None,
-            _ => encoding.is_ascii_compatible().then_some(Encoding::Legacy(encoding)),
-        }
-    }
-
-    fn library(self) -> &'static encoding_rs::Encoding {
-        match self {
-            Encoding::Utf8 => encoding_rs::UTF_8,
-            Encoding::Utf16Little => encoding_rs::UTF_16LE,
-            Encoding::Utf16Big => encoding_rs::UTF_16BE,
-            Encoding::Legacy(encoding) => encoding,
-        }
+        let has_lines = encoding.is_ascii_compatible() || Encoding(encoding).unit_bytes() == 2;
+        (has_lines && encoding != X_USER_DEFINED).then_some(Encoding(encoding))
     }
 
     pub fn unit_bytes(self) -> usize {
-        if matches!(self, Encoding::Utf16Little | Encoding::Utf16Big) { 2 } else { 1 }
+        if self.0 == UTF_16LE || self.0 == UTF_16BE { 2 } else { 1 }
     }
 
     pub fn unit(self, bytes: &[u8], at: usize) -> Option<u16> {
-        match (self, bytes.get(at..)?) {
-            (Encoding::Utf8 | Encoding::Legacy(_), [byte, ..]) => Some((*byte).into()),
-            (Encoding::Utf16Little, [low, high, ..]) | (Encoding::Utf16Big, [high, low, ..]) => {
-                Some(u16::from_le_bytes([*low, *high]))
-            }
-            _ => None,
+        match *bytes.get(at..at + self.unit_bytes())? {
+            [low, high] if self.0 == UTF_16LE => Some(u16::from_le_bytes([low, high])),
+            [high, low] => Some(u16::from_be_bytes([high, low])),
+            _ => Some(bytes[at].into()),
         }
     }
 
@@ -121,15 +101,11 @@ impl Encoding {
 
     /// The start of the character that covers `at`. A character starts at the first of the `bytes`.
     pub fn character_start(self, bytes: &[u8], at: usize) -> usize {
-        let is_start = |&at: &usize| match self {
-            Encoding::Utf8 => !matches!(self.unit(bytes, at), Some(0x80..=0xbf)),
-            Encoding::Utf16Little | Encoding::Utf16Big => {
-                !matches!(self.unit(bytes, at), Some(0xdc00..=0xdfff))
-            }
+        let is_start = |&at: &usize| match self.unit(bytes, at) {
+            unit if self.0 == UTF_8 => !matches!(unit, Some(0x80..=0xbf)),
+            unit if self.unit_bytes() == 2 => !matches!(unit, Some(0xdc00..=0xdfff)),
             // A byte does not tell whether it is the first of its character. Only the text before it does.
-            Encoding::Legacy(encoding) => {
-                encoding.decode_without_bom_handling_and_without_replacement(&bytes[..at]).is_some()
-            }
+            _ => self.0.decode_without_bom_handling_and_without_replacement(&bytes[..at]).is_some(),
         };
         let earliest = at.saturating_sub(CHARACTER_BYTES_MAX - 1).max(1);
         (earliest..=at).rev().step_by(self.unit_bytes()).find(is_start).unwrap_or(at)
@@ -169,46 +145,30 @@ impl Decoder {
 
     /// The encoding of text without a byte order mark.
     pub fn usual(&self) -> Encoding {
-        self.configured.unwrap_or(Encoding::Utf8)
+        self.configured.unwrap_or(Encoding(UTF_8))
     }
 
     /// The encoding of a text that starts with `head`, and the size of its byte order mark. `None`: too few bytes.
-    pub fn detect(&self, head: &[u8], name: &str) -> Option<(Encoding, usize)> {
-        let guessed = match head {
-            [0xef, 0xbb, 0xbf, ..] => return Some((Encoding::Utf8, 3)),
-            [0xff, 0xfe, ..] => return Some((Encoding::Utf16Little, 2)),
-            [0xfe, 0xff, ..] => return Some((Encoding::Utf16Big, 2)),
-            [b'\n'] => return Some((self.usual(), 0)),
-            [] | [_] | [0xef, 0xbb] => return None,
-            _ if self.configured.is_some() => return Some((self.usual(), 0)),
-            [b'\n', ..] => return Some((Encoding::Utf8, 0)),
-            [1..=127, 0, ..] => Encoding::Utf16Little,
-            [0, 1..=127, ..] => Encoding::Utf16Big,
-            _ => return Some((Encoding::Utf8, 0)),
-        };
-        let guess = guessed.library().name();
-        self.health.warn(
-            "guessed UTF-16",
-            format_args!(
-                "{name} has no byte order mark, and is read as {guess} by a guess. Set the key {KEY}."
-            ),
-        );
-        Some((guessed, 0))
+    pub fn detect(&self, head: &[u8], name: &str) -> Result<Option<(Encoding, usize)>> {
+        if matches!(head, [] | [_] | [0xef, 0xbb]) && head != b"\n" {
+            return Ok(None);
+        }
+        let found = text::encoding_of(head, self.configured.map(|named| named.0)).map_err(|reason| {
+            Error::failed(format_args!("{name}: {reason}. For UTF-16, you can instead set the key {KEY}."))
+                .permanent()
+        });
+        found.map(|(encoding, mark_bytes)| Some((Encoding(encoding), mark_bytes)))
     }
 
     /// Valid UTF-8 is not copied. `place` describes where the bytes are from.
     pub fn decode(&self, encoding: Encoding, bytes: Bytes, place: impl Fn() -> String) -> Result<Str> {
-        let is_utf_8 = match encoding {
-            Encoding::Utf8 => bytes.is_ascii() || str::from_utf8(&bytes).is_ok(),
-            Encoding::Legacy(_) => bytes.is_ascii(),
-            _ => false,
-        };
-        if is_utf_8 {
+        let is_ascii = encoding.unit_bytes() == 1 && bytes.is_ascii();
+        if is_ascii || encoding.0 == UTF_8 && str::from_utf8(&bytes).is_ok() {
             return Ok(Str::from_bytes(bytes));
         }
-        let (text, has_errors) = encoding.library().decode_without_bom_handling(&bytes);
+        let (text, has_errors) = encoding.0.decode_without_bom_handling(&bytes);
         if has_errors {
-            let what = format_args!("{} is not valid {}", place(), encoding.library().name());
+            let what = format_args!("{} is not valid {}", place(), encoding.0.name());
             let keep = format_args!("set the key {KEY} to the right one, such as windows-1252 or GBK");
             match self.on_invalid {
                 OnInvalid::Fail => {
@@ -220,7 +180,7 @@ impl Decoder {
                 OnInvalid::Replace => {}
             }
         }
-        if encoding == Encoding::Utf8 && self.configured.is_none() {
+        if encoding.0 == UTF_8 && self.configured.is_none() {
             return Ok(with_windows_1252(&bytes));
         }
         Ok(text.into_owned().into())

@@ -8,7 +8,7 @@ use platform::Random;
 
 use crate::datagen::plan::Plan;
 use crate::datagen::quickstart;
-use crate::encoding::{self, Decoder, Encoding};
+use crate::encoding::{self, Decoder};
 use crate::lines::{Line, Lines};
 use crate::syslog::frames::{Frames, MESSAGE_BYTES_MAX};
 use crate::syslog::listener::Received;
@@ -61,7 +61,8 @@ fn lines_are_the_same_in_every_encoding_and_after_every_restart() {
             // Its characters have one, two or four bytes, and some of those bytes look like ASCII.
             _ => (encoding_rs::GB18030.encode(&whole).0.into(), "GB18030"),
         };
-        let name = if name.starts_with("UTF") && random.one_in(2) { "" } else { name };
+        let needs_name = name != "UTF-8" && encoding_rs::Encoding::for_bom(&bytes).is_none();
+        let name = if needs_name || random.one_in(2) { name } else { "" };
         let bytes_max = *pick(&[8, 13, 1000], random);
         let lines = lines_of(&bytes, name, 0, bytes_max, random);
         let joined: String = lines
@@ -73,6 +74,7 @@ fn lines_are_the_same_in_every_encoding_and_after_every_restart() {
         assert_eq!(lines_of(&bytes, name, lines[from].end, bytes_max, random), lines[from + 1..]);
 
         let damaged = mutate(&bytes, random);
+        let damaged = if text::encoding_of(&damaged, None).is_ok() { damaged } else { bytes };
         assert_eq!(
             lines_of(&damaged, name, 0, bytes_max, random),
             lines_of(&damaged, name, 0, bytes_max, random)
@@ -141,7 +143,7 @@ fn any_syslog_message_gives_a_valid_record_with_its_text() {
         Decoder::for_messages(&encoding::file_keys().parse(&properties(&[])).unwrap(), &Health::default());
     each_seed(500, |random| {
         let bytes = mutate(pick(&samples, random).as_bytes(), random);
-        let text = decoder.decode(Encoding::Utf8, bytes.into(), String::new).unwrap();
+        let text = decoder.decode(decoder.usual(), bytes.into(), String::new).unwrap();
         let received =
             Received { text: text.clone(), sender: [127, 0, 0, 1].into(), at_ms: 1_800_000_000_000 };
         let record = message::record(&"t".into(), &schema, received);

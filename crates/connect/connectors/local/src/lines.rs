@@ -38,16 +38,17 @@ pub struct Lines {
 impl Lines {
     /// Starts at `position` of a text whose first bytes are `head`. Longer lines than `line_bytes_max` come in pieces.
     pub fn new(name: &str, decoder: &Decoder, head: &[u8], position: u64, line_bytes_max: usize) -> Lines {
-        let resumed = || decoder.detect(head, name).map_or(decoder.usual(), |(encoding, _)| encoding);
+        let resumed = (position > 0).then(|| decoder.detect(head, name));
+        let found = resumed.clone().and_then(Result::ok);
         Lines {
             name: name.to_owned(),
             decoder: decoder.clone(),
-            encoding: (position > 0).then(resumed),
+            encoding: found.map(|found| found.map_or(decoder.usual(), |(encoding, _)| encoding)),
             buffer: BytesMut::new(),
             position,
             searched: 0,
             line_bytes_max: line_bytes_max.max(8) & !1,
-            failure: None,
+            failure: resumed.and_then(Result::err),
         }
     }
 
@@ -131,7 +132,8 @@ impl Lines {
     }
 
     fn skip_byte_order_mark(&mut self) -> Option<Encoding> {
-        let (encoding, mark_bytes) = self.decoder.detect(&self.buffer, &self.name)?;
+        let detected = self.decoder.detect(&self.buffer, &self.name);
+        let (encoding, mark_bytes) = detected.map_err(|error| self.failure = Some(error)).ok()??;
         self.buffer.advance(mark_bytes);
         self.position += mark_bytes as u64;
         self.encoding = Some(encoding);

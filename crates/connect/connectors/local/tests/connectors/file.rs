@@ -42,24 +42,28 @@ fn the_source_waits_for_its_file_and_resumes_after_text_that_is_not_ascii() {
 }
 
 #[test]
-fn the_source_reads_the_encoding_that_it_is_told_and_warns_of_a_guess() {
-    let cases: [(&str, &[u8], &str, &[&str]); 7] = [
-        ("GBK", b"\xd6\xd0\xce\xc4\r\n", "中文", &[]),
-        ("cp932", b"\x95\x5c\n", "表", &[]),
-        ("Big5", b"\xa4\xa4\n", "中", &[]),
-        ("windows-1251", b"\xe4\xe0\n", "да", &[]),
-        ("UTF-16LE", b"\x2d\x4e\n\0", "中", &[]),
-        ("GBK", "\u{feff}中\n".as_bytes(), "中", &[]),
-        ("", b"a\0\n\0", "a", &["as UTF-16LE by a guess"]),
+fn the_source_reads_the_encoding_that_it_is_told_and_does_not_guess() {
+    let cases: [(&str, &[u8], &str); 7] = [
+        ("GBK", b"\xd6\xd0\xce\xc4\r\n", "中文"),
+        ("cp932", b"\x95\x5c\n", "表"),
+        ("Big5", b"\xa4\xa4\n", "中"),
+        ("windows-1251", b"\xe4\xe0\n", "да"),
+        ("UTF-16LE", b"\x2d\x4e\n\0", "中"),
+        ("GBK", "\u{feff}中\n".as_bytes(), "中"),
+        ("", b"\xff\xfea\0\n\0", "a"),
     ];
     run(async {
-        for (encoding, bytes, expected, warnings) in cases {
+        for (encoding, bytes, expected) in cases {
             let file = tempfile::NamedTempFile::new().unwrap();
             append(file.path(), bytes);
             let mut source = start(file.path(), &[("encoding", encoding)]).await;
             assert_eq!(take(&mut source, 1).await, [expected]);
-            assert_warnings(&source, warnings);
+            assert_warnings(&source, &[]);
         }
+        let file = tempfile::NamedTempFile::new().unwrap();
+        append(file.path(), b"a\0\n\0");
+        let error = start(file.path(), &[]).await.take(1).await.unwrap_err();
+        assert!(error.is_permanent() && error.message().contains("without a byte order mark"), "{error}");
         for unsupported in ["ISO-2022-JP", "ISO-2022-KR", "EBCDIC"] {
             assert!(
                 SourceTest::start::<FileSource>(&[("topic", "t"), ("encoding", unsupported)]).await.is_err()
