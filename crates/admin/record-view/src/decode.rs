@@ -4,6 +4,7 @@
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock};
 
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 use encoding_rs::Encoding;
 use internal_records::CoordinatorDecoder;
 use record_files::{compact, dump};
@@ -384,19 +385,12 @@ fn likely_number(bytes: &[u8]) -> Option<Format> {
 
 /// Two digits for each byte. The text ends soon after `text_max` digits.
 pub fn hex(bytes: &[u8], text_max: usize) -> Cow<'static, str> {
-    let bytes = bytes.get(..text_max / 2 + 1).unwrap_or(bytes);
-    let mut text = String::with_capacity(bytes.len() * 2);
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    text.extend(digits.filter_map(|digit| char::from_digit(digit.into(), 16)));
-    text.into()
+    HEXLOWER.encode(bytes.get(..text_max / 2 + 1).unwrap_or(bytes)).into()
 }
 
 /// The reverse of [`hex`]. The digits may follow `0x`.
 pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let (pairs, rest) = text.strip_prefix("0x").unwrap_or(text).as_bytes().as_chunks::<2>();
-    let digit = |digit: &u8| char::from(*digit).to_digit(16);
-    let byte = |[high, low]: &[u8; 2]| u8::try_from(digit(high)? << 4 | digit(low)?).ok();
-    rest.is_empty().then(|| pairs.iter().map(byte).collect())?
+    HEXLOWER_PERMISSIVE.decode(text.strip_prefix("0x").unwrap_or(text).as_bytes()).ok()
 }
 
 #[cfg(test)]

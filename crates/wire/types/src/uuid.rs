@@ -3,7 +3,12 @@
 use std::fmt;
 use std::str::FromStr;
 
-const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+use base64::engine::general_purpose::{GeneralPurpose, NO_PAD};
+use base64::{Engine, alphabet};
+
+/// As in Java, the four unused bits of the last character are ignored.
+static BASE64: GeneralPurpose =
+    GeneralPurpose::new(&alphabet::URL_SAFE, NO_PAD.with_decode_allow_trailing_bits(true));
 
 /// The id of a topic, a log directory, a cluster, or one run of a broker (its incarnation). Zero means none. Kafka
 /// reserves the first hundred values for special ids such as `METADATA_TOPIC`.
@@ -41,14 +46,8 @@ impl Uuid {
 
 impl fmt::Display for Uuid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let n = u128::from_be_bytes(self.0);
         let mut text = [0u8; 22];
-        for (i, c) in text.iter_mut().enumerate() {
-            // 22 base64 characters hold 132 bits, so the last character holds the id's final two bits followed by four
-            // zero bits.
-            let index = if i == 21 { (n << 4) & 63 } else { (n >> (122 - 6 * i)) & 63 };
-            *c = ALPHABET[index as usize];
-        }
+        BASE64.encode_slice(self.0, &mut text).expect("16 bytes are 22 characters");
         f.pad(std::str::from_utf8(&text).expect("ascii"))
     }
 }
@@ -75,15 +74,12 @@ impl FromStr for Uuid {
     type Err = InvalidUuid;
 
     fn from_str(text: &str) -> Result<Self, InvalidUuid> {
-        if text.len() != 22 {
-            return Err(InvalidUuid);
+        let mut bytes = [0; 16];
+        if matches!(BASE64.decode_slice(text, &mut bytes), Ok(16)) {
+            Ok(Uuid(bytes))
+        } else {
+            Err(InvalidUuid)
         }
-        let mut n: u128 = 0;
-        for (i, c) in text.bytes().enumerate() {
-            let value = ALPHABET.iter().position(|&a| a == c).ok_or(InvalidUuid)? as u128;
-            n = if i == 21 { n << 2 | value >> 4 } else { n << 6 | value };
-        }
-        Ok(Uuid(n.to_be_bytes()))
     }
 }
 

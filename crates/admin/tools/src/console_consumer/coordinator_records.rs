@@ -3,6 +3,7 @@
 
 use std::sync::LazyLock;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use client::ConsumerRecord;
 use internal_records::CoordinatorDecoder;
@@ -129,8 +130,8 @@ fn member(member: &protocol::records::group::group_metadata_value::MemberMetadat
         data.insert("rebalanceTimeout".into(), json!(member.rebalance_timeout));
     }
     data.insert("sessionTimeout".into(), json!(member.session_timeout));
-    data.insert("subscription".into(), json!(base64(&member.subscription)));
-    data.insert("assignment".into(), json!(base64(&member.assignment)));
+    data.insert("subscription".into(), json!(BASE64_STANDARD.encode(&member.subscription)));
+    data.insert("assignment".into(), json!(BASE64_STANDARD.encode(&member.assignment)));
     Value::Object(data)
 }
 
@@ -172,22 +173,6 @@ fn transaction_value(record_type: i16, bytes: Bytes) -> Option<(i16, Value)> {
     Some((version, data))
 }
 
-/// Base64 with padding, the encoding of bytes in Kafka's JSON.
-fn base64(bytes: &[u8]) -> String {
-    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    let mut out = String::with_capacity(bytes.len().div_ceil(3) * 4);
-    for group in bytes.chunks(3) {
-        let bits =
-            group.iter().fold(0u32, |bits, byte| bits << 8 | u32::from(*byte)) << (8 * (3 - group.len()));
-        for position in 0..4 {
-            let index = (bits >> (18 - 6 * position)) & 63;
-            let letter = ALPHABET.get(index as usize).copied().unwrap_or(b'=');
-            out.push(if position <= group.len() { char::from(letter) } else { '=' });
-        }
-    }
-    out
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -223,13 +208,5 @@ mod tests {
         assert!(tombstone.ends_with(r#""value":null}"#));
         let other = GroupKey::GroupMetadata(GroupMetadataKey { group: Str::from("g") });
         assert_eq!(Kind::Offsets.json(&record(&other, None)), None);
-    }
-
-    #[test]
-    fn base64_has_padding() {
-        for (bytes, text) in [("", ""), ("f", "Zg=="), ("fo", "Zm8="), ("foo", "Zm9v"), ("foob", "Zm9vYg==")]
-        {
-            assert_eq!(base64(bytes.as_bytes()), text);
-        }
     }
 }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use data_encoding::HEXLOWER;
 use metadata::features::{METADATA_VERSION, MetadataVersion};
 use metadata::image::{Broker, ConfigResource, LeaderRecoveryState, MetadataImage, Partition, Topic};
 use protocol::Str;
@@ -149,18 +150,14 @@ fn scram(image: &MetadataImage) -> Node {
         let users = image.scram.iter().filter(move |((_, mechanism), _)| *mechanism == wanted);
         Node::directory(users.map(|((user, _), credential)| {
             let fields = Fields::new("ScramCredentialData")
-                .field("salt", hex(&credential.salt))
-                .field("storedKey", hex(&credential.stored_key))
-                .field("serverKey", hex(&credential.server_key))
+                .field("salt", HEXLOWER.encode(&credential.salt))
+                .field("storedKey", HEXLOWER.encode(&credential.stored_key))
+                .field("serverKey", HEXLOWER.encode(&credential.server_key))
                 .field("iterations", credential.iterations);
             (user.to_string(), file(fields.end()))
         }))
     };
     Node::with_names([("SCRAM-SHA-256", of(1)), ("SCRAM-SHA-512", of(2))])
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn topics(image: &MetadataImage) -> Node {

@@ -4,6 +4,7 @@
 use aws_lc_rs::{digest, hmac};
 use base64::Engine;
 use base64::prelude::BASE64_URL_SAFE_NO_PAD;
+use data_encoding::HEXLOWER;
 use jiff::Timestamp;
 
 use super::{Keys, form};
@@ -37,7 +38,8 @@ impl Keys {
         let key = scope
             .split('/')
             .fold(format!("AWS4{}", self.0.secret_key).into_bytes(), |key, part| sign(&key, part));
-        let signature = hex(&sign(&key, &format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(&request))));
+        let signature =
+            HEXLOWER.encode(&sign(&key, &format!("{ALGORITHM}\n{time}\n{scope}\n{}", sha256(&request))));
         format!("https://{host}/?{query}&X-Amz-Signature={signature}&User-Agent=barnabas")
     }
 }
@@ -47,11 +49,7 @@ fn sign(key: &[u8], text: &str) -> Vec<u8> {
 }
 
 fn sha256(text: &str) -> String {
-    hex(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
-}
-
-fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
+    HEXLOWER.encode(digest::digest(&digest::SHA256, text.as_bytes()).as_ref())
 }
 
 #[cfg(test)]

@@ -2,10 +2,10 @@
 
 use aws_lc_rs::digest;
 use connect_api::{Config, Error, Loss, Result, SchemaBuilder, Type, Value};
+use data_encoding::HEXLOWER;
 use md5::{Digest, Md5};
 
 use crate::filter::{Filter, Patterns};
-use crate::modes::to_hex;
 use crate::{Column, Settings, TableDefinition, TableId, listing};
 
 const MASK_LENGTH_MAX: usize = 1 << 20;
@@ -100,8 +100,8 @@ impl Hash {
         let mut input = self.salt.as_bytes().to_vec();
         input.extend(if self.is_version_1 { serialized(text) } else { text.as_bytes().to_vec() });
         match self.algorithm {
-            Some(algorithm) => to_hex(digest::digest(algorithm, &input).as_ref()),
-            None => to_hex(&Md5::digest(&input)),
+            Some(algorithm) => HEXLOWER.encode(digest::digest(algorithm, &input).as_ref()),
+            None => HEXLOWER.encode(&Md5::digest(&input)),
         }
     }
 }

@@ -163,6 +163,6 @@ pub(crate) fn new_id() -> String {
     let mut bytes = now_ns().to_le_bytes().repeat(2);
     // If the system has no random numbers, the time is unique enough.
     let _ = aws_lc_rs::rand::fill(&mut bytes);
-    let hex = crate::modes::to_hex(&bytes);
+    let hex = data_encoding::HEXLOWER.encode(&bytes);
     format!("{}-{}-4{}-8{}-{}", &hex[..8], &hex[8..12], &hex[13..16], &hex[17..20], &hex[20..])
 }

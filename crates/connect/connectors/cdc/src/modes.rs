@@ -7,6 +7,7 @@ use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 use connect_api::{
     Bytes, Config, Decimal, Error, Map, Result, Schema, SchemaBuilder, Str, Struct, Type, Value,
 };
+use data_encoding::{HEXLOWER, HEXLOWER_PERMISSIVE};
 
 use crate::logical::{self, DAY_MICROS, named};
 use crate::settings::choice;
@@ -99,7 +100,7 @@ impl Modes {
         };
         let placeholder = config.string("unavailable.value.placeholder");
         let bytes = match placeholder.strip_prefix("hex:") {
-            Some(digits) => from_hex(digits).ok_or_else(|| {
+            Some(digits) => HEXLOWER_PERMISSIVE.decode(digits.as_bytes()).map_err(|_| {
                 Error::config("unavailable.value.placeholder needs pairs of hexadecimal digits after hex:")
             })?,
             None => placeholder.as_bytes().to_vec(),
@@ -158,7 +159,7 @@ impl Modes {
             BinaryMode::Bytes => bytes.into(),
             BinaryMode::Base64 => STANDARD.encode(bytes).into(),
             BinaryMode::Base64UrlSafe => URL_SAFE.encode(bytes).into(),
-            BinaryMode::Hex => to_hex(&bytes).into(),
+            BinaryMode::Hex => HEXLOWER.encode(&bytes).into(),
         }
     }
 
@@ -278,17 +279,4 @@ fn nanos(micros: i64) -> Result<Value> {
 
 fn out_of_range() -> Error {
     Error::data("A time does not fit the type of this time.precision.mode. Use the default mode.")
-}
-
-pub(crate) fn to_hex(bytes: &[u8]) -> String {
-    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]);
-    digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
-}
-
-fn from_hex(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: &u8| char::from(*byte).to_digit(16);
-    text.as_bytes()
-        .chunks(2)
-        .map(|pair| u8::try_from(digit(pair.first()?)? * 16 + digit(pair.get(1)?)?).ok())
-        .collect()
 }

@@ -191,6 +191,5 @@ impl Script {
 }
 
 pub fn write_hex(bytes: &[u8], out: &mut String) {
-    let digit = |half: u8| char::from(if half < 10 { b'0' + half } else { b'a' - 10 + half });
-    out.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
+    data_encoding::HEXLOWER.encode_append(bytes, out);
 }

@@ -4,6 +4,7 @@ use aws_lc_rs::hmac;
 use axum::http::{HeaderMap, HeaderName};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use connect_api::{Config, ConfigError};
+use data_encoding::HEXLOWER_PERMISSIVE;
 
 use crate::keys::{given, needed, word};
 
@@ -54,17 +55,12 @@ impl Check {
         }
         let proof =
             ["sha256=", "sha1=", "sha512="].iter().find_map(|name| proof.strip_prefix(name)).unwrap_or(proof);
-        let signature = hexadecimal(proof).or_else(|| BASE64_STANDARD.decode(proof).ok());
-        signature.is_some_and(|signature| hmac::verify(&self.key, body, &signature).is_ok())
+        let signature =
+            HEXLOWER_PERMISSIVE.decode(proof.as_bytes()).or_else(|_| BASE64_STANDARD.decode(proof));
+        signature.is_ok_and(|signature| hmac::verify(&self.key, body, &signature).is_ok())
     }
 }
 
 pub fn header_name(key: &str, name: &str) -> Result<HeaderName, ConfigError> {
     name.parse().map_err(|_| ConfigError::invalid(key, name, "that is not the name of a header"))
-}
-
-fn hexadecimal(text: &str) -> Option<Vec<u8>> {
-    let digit = |byte: u8| char::from(byte).to_digit(16);
-    let (pairs, []) = text.as_bytes().as_chunks::<2>() else { return None };
-    pairs.iter().map(|[high, low]| Some((digit(*high)? * 16 + digit(*low)?) as u8)).collect()
 }
