@@ -6,6 +6,7 @@ use std::time::Duration;
 use http_client::http::{HeaderMap, Request};
 use http_client::{Client, Options, Proxy};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use quick_xml::events::Event;
 use url::Url;
 
 use crate::{Error, Result};
@@ -28,21 +29,12 @@ impl Answer {
 
     /// The text of the first XML element with this name.
     pub fn element(&self, name: &str) -> Option<String> {
-        let text = element(&self.body, name)?;
-        let entities = [
-            ("&lt;", "<"),
-            ("&gt;", ">"),
-            ("&quot;", "\""),
-            ("&#34;", "\""),
-            ("&apos;", "'"),
-            ("&amp;", "&"),
-        ];
-        Some(entities.iter().fold(text.to_owned(), |text, (entity, plain)| text.replace(entity, plain)))
+        element(&self.body, name)
     }
 
     /// The code of an error. S3 can send one with the status 200.
     pub fn code(&self) -> String {
-        self.element("Code").filter(|_| self.body.contains("<Error")).unwrap_or_default()
+        self.element("Error").and(self.element("Code")).unwrap_or_default()
     }
 
     pub fn is_success(&self) -> bool {
@@ -85,9 +77,21 @@ impl Answer {
     }
 }
 
-/// The text of the first XML element with this name, with its entities as they are.
-pub fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
-    Some(xml.split_once(&format!("<{name}>"))?.1.split_once(&format!("</{name}>"))?.0.trim())
+/// The text of the first XML element with this name. `None` also for an element that is cut off.
+pub fn element(xml: &str, name: &str) -> Option<String> {
+    let mut reader = quick_xml::Reader::from_str(xml);
+    reader.config_mut().allow_dangling_amp = true;
+    reader.config_mut().expand_empty_elements = true;
+    let text = loop {
+        match reader.read_event().ok()? {
+            Event::Start(tag) if tag.local_name().as_ref() == name => {
+                break reader.read_text(tag.name()).ok()?;
+            }
+            Event::Eof => return None,
+            _ => {}
+        }
+    };
+    Some(quick_xml::escape::unescape(&text).as_deref().unwrap_or(&text).trim().to_owned())
 }
 
 #[derive(Clone)]

@@ -61,7 +61,7 @@ impl Cloud {
                 let text = cause.to_string();
                 match element(&text, "Code") {
                     Some(code) => {
-                        Error::Failed(format!("{start}: the store responds with {}", quote(code, &text)))
+                        Error::Failed(format!("{start}: the store responds with {}", quote(&code, &text)))
                     }
                     None => Error::Failed(format!("{start}: {}", printable(&text))),
                 }
@@ -125,7 +125,8 @@ impl Cloud {
         let status = response.status().as_u16();
         let code = code(response);
         let body = String::from_utf8_lossy(response.body());
-        let region = header(response, "x-amz-bucket-region").or_else(|| element(&body, "Region"));
+        let region =
+            header(response, "x-amz-bucket-region").map(Into::into).or_else(|| element(&body, "Region"));
         let is_skewed = header(response, "date")
             .and_then(|date| jiff::fmt::rfc2822::DateTimeParser::new().parse_timestamp(date).ok())
             .is_some_and(|date| Timestamp::now().duration_since(date).abs() > CLOCK_SKEW_MAX);
@@ -157,7 +158,7 @@ impl Cloud {
             }
             ("AuthorizationHeaderMalformed" | "InvalidRegion" | "IllegalLocationConstraintException", _)
             | (_, 300..400) => match region {
-                Some(region) => format!("Set {}={}.", name("region"), printable(region)),
+                Some(region) => format!("Set {}={}.", name("region"), printable(&region)),
                 None => format!("Check {} and {}.", name("region"), name("endpoint")),
             },
             ("InvalidAccessKeyId" | "SignatureDoesNotMatch" | "InvalidToken" | "AuthenticationFailed", _)
@@ -201,11 +202,11 @@ fn header<'a>(response: &'a Response<Bytes>, name: &str) -> Option<&'a str> {
 
 fn code(response: &Response<Bytes>) -> String {
     let body = String::from_utf8_lossy(response.body());
-    header(response, "x-ms-error-code").or_else(|| element(&body, "Code")).unwrap_or_default().to_owned()
+    header(response, "x-ms-error-code").map(Into::into).or_else(|| element(&body, "Code")).unwrap_or_default()
 }
 
 fn quote(code: &str, body: &str) -> String {
-    match element(body, "Message").and_then(|message| message.lines().next()) {
+    match element(body, "Message").as_deref().and_then(|message| message.lines().next()) {
         Some(message) if code != "SignatureDoesNotMatch" => {
             format!("{} ({})", printable(code), printable(message.trim_end_matches('.')))
         }

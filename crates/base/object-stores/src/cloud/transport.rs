@@ -140,7 +140,8 @@ impl HttpService for Transport {
         // Some servers list only the failures of DeleteObjects. The library ignores the successes, but demands an entry.
         if let Ok(response) = &mut outcome
             && url.query() == Some("delete")
-            && is_empty_delete_result(response.body())
+            && crate::aws::element(&String::from_utf8_lossy(response.body()), "DeleteResult").as_deref()
+                == Some("")
         {
             *response.body_mut() = "<DeleteResult><Deleted><Key>-</Key></Deleted></DeleteResult>".into();
         }
@@ -157,13 +158,6 @@ impl HttpService for Transport {
             .map(|response| response.map(Into::into))
             .map_err(|error| HttpError::new(HttpErrorKind::Request, error))
     }
-}
-
-/// False for a result that is cut off, which may have lost its failures.
-fn is_empty_delete_result(body: &[u8]) -> bool {
-    let text = String::from_utf8_lossy(body);
-    let element = text.split_once("<DeleteResult").and_then(|(_, rest)| rest.split_once('>'));
-    element.is_some_and(|(attributes, rest)| attributes.ends_with('/') || rest.trim() == "</DeleteResult>")
 }
 
 impl HttpConnector for Transport {
