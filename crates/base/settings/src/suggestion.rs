@@ -7,7 +7,7 @@ pub fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) ->
     known
         .into_iter()
         .filter(|candidate| candidate.len().abs_diff(name.len()) <= limit * char::MAX_LEN_UTF8)
-        .map(|candidate| (distance(name, candidate), candidate))
+        .map(|candidate| (strsim::levenshtein(name, candidate), candidate))
         .filter(|(distance, _)| *distance <= limit)
         .min()
         .map(|(_, candidate)| candidate)
@@ -15,23 +15,7 @@ pub fn did_you_mean<'a>(name: &str, known: impl IntoIterator<Item = &'a str>) ->
 
 /// Whether the names differ in at most two letters. For names that share long parts, which `did_you_mean` finds similar.
 pub fn is_typo(name: &str, known: &str) -> bool {
-    name.len().abs_diff(known.len()) <= 2 * char::MAX_LEN_UTF8 && distance(name, known) <= 2
-}
-
-/// The edit distance: how many letters must be inserted, removed or replaced.
-fn distance(a: &str, b: &str) -> usize {
-    let b: Vec<char> = b.chars().collect();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, x) in a.chars().enumerate() {
-        let mut diagonal = i;
-        row[0] = i + 1;
-        for (j, y) in b.iter().enumerate() {
-            let replaced = diagonal + usize::from(x != *y);
-            diagonal = row[j + 1];
-            row[j + 1] = replaced.min(diagonal + 1).min(row[j] + 1);
-        }
-    }
-    row[b.len()]
+    name.len().abs_diff(known.len()) <= 2 * char::MAX_LEN_UTF8 && strsim::levenshtein(name, known) <= 2
 }
 
 #[cfg(test)]

@@ -23,9 +23,7 @@ pub fn program() -> String {
 
 /// Quotes a path if necessary, so that a shell treats it as a single argument.
 pub fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let is_plain = text.chars().all(|c| c.is_ascii_alphanumeric() || "/._-+".contains(c));
-    if is_plain { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    client::protocol::extensions::findings::shell_word(&path.to_string_lossy()).into_owned()
 }
 
 /// Three lines that create a topic, write a record and read it. `server` is the `host:port` of a broker. With `is_raw`,

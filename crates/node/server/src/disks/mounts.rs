@@ -8,6 +8,7 @@ use std::fmt;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Component, Path, PathBuf};
 
+use actor::findings::shell_word;
 pub use configuration::mount_table::mounted;
 use configuration::mount_table::unescaped;
 
@@ -97,7 +98,7 @@ pub fn fstab(bytes: &[u8], file: &Path) -> Vec<MissingDisk> {
         // Require an absolute path, because fstab entries without a mount point have `none` or `swap` in that field.
         (is_disk && point.is_absolute()).then(|| MissingDisk {
             disk: unescaped(disk).display().to_string(),
-            command: format!("mount {}", quoted(&point.display().to_string())),
+            command: format!("mount {}", shell_word(&point.display().to_string())),
             point,
             file: file.to_owned(),
         })
@@ -123,7 +124,7 @@ pub fn unit(bytes: &[u8], file: &Path) -> Option<MissingDisk> {
         true => mount_point_of_unit(name.strip_suffix(".mount")?),
         false => PathBuf::from(place),
     };
-    let command = format!("systemctl start {}", quoted(&name));
+    let command = format!("systemctl start {}", shell_word(&name));
     point.is_absolute().then(|| MissingDisk { disk, point, file: file.to_owned(), command })
 }
 
@@ -138,12 +139,6 @@ fn mount_point_of_unit(name: &str) -> PathBuf {
         rest = if byte.is_some() { more.get(3..).unwrap_or_default() } else { more };
     }
     PathBuf::from(OsString::from_vec(bytes))
-}
-
-/// Quotes a word for a shell, if necessary.
-fn quoted(word: &str) -> String {
-    let is_plain = |c: char| c.is_alphanumeric() || "/._-@:+,".contains(c);
-    if word.chars().all(is_plain) { word.to_owned() } else { format!("'{}'", word.replace('\'', "'\\''")) }
 }
 
 /// Resolves the symbolic links in a path, even if the path does not exist. This is needed because a link to an
