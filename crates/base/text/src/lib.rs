@@ -7,7 +7,6 @@ mod encoding;
 mod fault;
 #[cfg(feature = "json")]
 pub mod json;
-pub mod log_filter;
 pub mod mistakes;
 pub mod pattern;
 mod plural;
