@@ -325,6 +325,15 @@ def test_old_rows_that_would_stay_in_a_copy_stop_the_task(source, change, words,
     until("the next row", lambda: {"id": 2, "n": 2} in source.rows("t", 1))
 
 
+def test_only_the_truncate_of_a_table_that_had_rows_stops_the_task(source):
+    source.sql("create table blank (id int primary key); create table t (id int primary key)")
+    source.start()
+    source.sql("truncate blank; insert into t values (1)")
+    assert source.rows("t", 1) == [{"id": 1}]
+    source.sql("truncate t")
+    source.refusal(".t was truncated")
+
+
 def test_a_dropped_table_and_one_without_records_stop_nothing(source):
     for table in ["gone", "blank", "last"]:
         source.sql(f"create table {table} (id int primary key, n int)")

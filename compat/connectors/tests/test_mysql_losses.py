@@ -117,7 +117,9 @@ def test_a_cascade_from_a_table_that_is_not_captured_stops_the_task(mariadb, kaf
     source.sql(f"create table child (id int primary key, {rule}); update t set n = 3")
     # No row has a child yet.
     source.sql("insert into t values (3, 3); delete from t where id = 3; insert into child values (1)")
-    assert source.ids("child", 1) == [1]
+    source.sql("insert into t values (3, 3); set foreign_key_checks = 0; delete from t where id = 3")
+    source.sql("set foreign_key_checks = 1; insert into t values (4, 4); insert into child values (4)")
+    assert source.ids("child", 2) == [1, 4]
     assert f"foreign key up of {name}.child" in validate(source)
     source.sql("update t set id = 5 where id = 1; insert into child values (2)")
     refusal(source, f"A key of {name}.t was changed")
@@ -230,6 +232,21 @@ def test_tables_that_the_user_cannot_see_are_a_warning_or_refused(source):
     assert "hides unseen from" in validate(source, {"database.include.list": f"{source.name},unseen"})
 
 
+def test_a_hidden_table_is_delivered_or_stops_the_task_at_its_first_lost_change(source):
+    user = source.name
+    source.sql(f"create table hidden (id int); create user {user} identified by 'own-secret'")
+    source.sql(f"grant reload, replication slave, replication client on *.* to {user}; grant select on t to {user}")
+    source.start({"database.user": user, "database.password": "own-secret"})
+    source.sql("create table later (id int primary key); insert into later values (1)")
+    assert source.ids("later", 1) == [1]
+    source.sql("insert into hidden values (1); insert into t values (1)")
+    refusal(source, "hidden has changed, but the server hides")
+    go_on(source, {"table.exclude.list": ".*hidden"})
+    assert source.ids("t", 1) == [1]
+    source.sql("alter table later add n int default 7")
+    assert "later lacks existing rows" in source.failure()
+
+
 def test_rows_follow_the_row_metadata_after_unlogged_ddl(source):
     special = "u uuid, ip inet6, z text compressed" if source.is_mariadb else "u blob, z int as (id + 1)"
     source.sql(
@@ -268,6 +285,8 @@ def test_changes_without_events_stop_the_task(source):
     source.warning(f"matches {source.name}.later")
     source.sql("create table later (id int); truncate later")
     until("the end of the warnings", lambda: not source.warnings())
+    source.sql("alter table parts truncate partition p0; insert into parts values (1)")
+    assert source.ids("parts", 1) == [1]
     source.sql("insert into t values (1); insert into child values (1); delete from t")
     if source.is_mariadb:
         refusal(source, f"foreign key up of {source.name}.child")
@@ -275,7 +294,7 @@ def test_changes_without_events_stop_the_task(source):
         assert [change["op"] for change in source.changes("child", 2)] == ["c", "d"]
     source.sql("alter table child drop foreign key up; alter table parts truncate partition p0, p1; truncate parts")
     source.resume({"max.batch.size": 100})
-    refusal(source, f"TRUNCATE PARTITION has removed rows of {source.name}.parts")
+    refusal(source, f"TRUNCATE PARTITION may have removed rows of {source.name}.parts")
     source.resume({"barnabas.accept.losses": "skipped-changes"})
     refusal(source, "skipped.operations=none")
 

@@ -21,7 +21,8 @@ def source(request, kafka, worker, name):
 
 
 def test_an_old_offset_reads_ddl_again_and_the_history_stays_right(source):
-    source.start({"snapshot.mode": "no_data"})
+    # The key's column is renamed, which gives the records other keys.
+    source.start({"snapshot.mode": "no_data", "barnabas.accept.losses": "skipped-changes"})
     start = source.offset()
     source.sql("insert into t values (1); alter table t add a int first; insert into t values (0, 2)")
     source.sql("alter table t change a id int, change id a int; insert into t values (3, 30)")

@@ -356,8 +356,75 @@ def test_a_publication_that_nobody_has_chosen_blocks_no_table(shop):
     shop.sql("delete from roles; create table t2 (id int primary key); insert into t2 values (1)")
     shop.sql("create table t3 (id int)")
     until("the new table", lambda: compacted(shop, "t2").keys() == {1})
-    shop.worker.warning(shop.name, "no changes of public.t3.")
+    until("the table without a key", lambda: shop.sql("select 1 from pg_publication_tables where tablename = 't3'"))
     shop.sql("delete from t3")
+
+
+def run_with_own_list(shop, more):
+    """A table without a key makes the connector publish single tables."""
+    shop.sql("create table roles (id int)")
+    settings = OFTEN | UNSET | {"table.exclude.list": "public.roles,public.old"} | more
+    shop.run(settings)
+    until("an offset", lambda: offset(shop) and "snapshot" not in offset(shop))
+    return settings
+
+
+@pytest.mark.parametrize(("mode", "key"), [("initial", ""), ("no_data", ""), ("no_data", "primary key")])
+def test_a_later_table_is_copied_from_its_first_row(shop, mode, key):
+    run_with_own_list(shop, {"snapshot.mode": mode})
+    shop.sql(f"create table t (id int {key}); insert into t values (1), (2)")
+    shop.values("t", 2)
+    shop.sql("insert into t values (3)")
+    assert [row["id"] for _, row in shop.events("t", 3)] == [1, 2, 3]
+    until("no warning", lambda: warnings(shop) == "")
+
+
+def test_a_later_table_waits_for_its_open_writers_and_a_listed_one_gets_no_snapshot(shop):
+    shop.sql("create table old (id int primary key); insert into old values (1)")
+    settings = run_with_own_list(shop, {"snapshot.mode": "no_data"})
+    shop.stop()
+    shop.sql("create table t (id int primary key)")
+    with shop.server.connect(shop.name) as writer:
+        writer.execute("begin; insert into t values (1)")
+        shop.resume(settings | {"table.exclude.list": "public.roles"})
+        until("the lock", lambda: shop.sql("select 1 from pg_locks where relation = 't'::regclass and not granted"))
+        writer.execute("commit")
+    assert shop.events("t", 1) == [("r", {"id": 1})]
+    shop.sql("insert into old values (2)")
+    assert shop.events("old", 1) == [("c", {"id": 2})]
+
+
+def test_a_later_table_that_cannot_be_read_stops_the_task(shop):
+    run_with_own_list(shop, {})
+    shop.sql("create table t (id int); insert into t select generate_series(1, 60000)")
+    assert "before the connector could publish it" in lasting_failure(shop)
+
+
+def test_an_outbox_with_messages_from_before_its_publication_stops_the_task(shop):
+    run_with_own_list(shop, {"transforms": "out", "transforms.out.type": "io.debezium.transforms.outbox.EventRouter"})
+    shop.sql("create table outbox (id int primary key); insert into outbox values (1); delete from outbox")
+    assert "an outbox may have deleted its messages" in lasting_failure(shop)
+
+
+def test_a_later_table_of_another_owner_stops_the_task(shop):
+    user = shop.name
+    shop.sql(f"create role {user} login replication password 'own-secret'; grant create on database {user} to {user}")
+    run_with_own_list(shop, {"database.user": user, "database.password": "own-secret"})
+    shop.sql("create table t (id int); insert into t values (1)")
+    trace = lasting_failure(shop)
+    assert "public.t has changed" in trace and "REPLICA IDENTITY FULL" in trace
+
+
+@pytest.mark.parametrize("mode", ["all_tables", "filtered"])
+def test_skipped_updates_and_deletes_block_no_table(shop, mode):
+    shop.sql("create table log (n int)")
+    settings = {"publication.autocreate.mode": mode, "skipped.operations": "u,d,t"}
+    assert shop.worker.validation_warnings(shop.config(settings)) == ""
+    shop.run(settings)
+    until("an offset", lambda: offset(shop) and "snapshot" not in offset(shop))
+    shop.sql("insert into log values (1); update log set n = 2; delete from log")
+    assert shop.events("log", 1) == [("c", {"n": 1})] and warnings(shop) == ""
+    assert "operations: update, delete" in str(shop.worker.problems(shop.config({"publication.autocreate.mode": mode})))
 
 
 def test_no_replica_identity_is_set_that_blocks_the_application(shop):
@@ -520,7 +587,7 @@ def test_tables_that_a_new_publication_blocks_are_named_first(shop):
     shop.resume(OFTEN | {"max.batch.size": "100"})
     shop.worker.warning(shop.name, "updates and deletes on public.part")
     shop.sql("drop table parts; alter table roles replica identity full")
-    until("the end of the warning", lambda: "updates and deletes" not in warnings(shop))
+    until("the end of the warning", lambda: "updates and deletes on" not in warnings(shop))
 
 
 @pytest.mark.full

@@ -266,7 +266,7 @@ impl Settings {
     }
 
     /// Whether the rows are the messages of an outbox. They are sent once, and no target keeps a copy of the table.
-    pub(crate) fn routes_outbox(&self) -> bool {
+    pub fn routes_outbox(&self) -> bool {
         self.config.originals().values().any(|value| value.trim().ends_with("EventRouter"))
     }
 

@@ -8,6 +8,7 @@ use connect_db_connections::mysql::{quote_name, quote_text};
 
 use crate::catalog::{Catalog, Column, Kind, Table};
 use crate::position::Position;
+use crate::privileges;
 use crate::server::{Facts, Server, quote_table, text};
 use crate::settings::SourceSettings;
 use crate::snapshot::select_list;
@@ -82,6 +83,12 @@ impl ChunkQueries<'_> {
 impl Chunks for ChunkQueries<'_> {
     async fn tables(&mut self) -> Result<Vec<TableId>> {
         self.server.tables().await
+    }
+
+    /// The binlog also has a table that was created after the snapshot, and that the server hides from the user.
+    async fn is_streamed(&mut self, id: &TableId) -> Result<bool> {
+        Ok(self.tables().await?.contains(id)
+            || self.catalog.table(id).is_some() && privileges::is_hidden(self.server, id).await?)
     }
 
     async fn describe(&mut self, id: &TableId) -> Result<Option<TableDefinition>> {

@@ -6,6 +6,7 @@ use connect_cdc::{Consent, Settings, TableId, listing};
 use connect_db_connections::mysql::quote_name;
 
 use crate::server::{Server, quote_table};
+use crate::settings::SourceSettings;
 
 const UNUSED_NAME: &str = "barnabas_privilege_check";
 
@@ -31,6 +32,24 @@ pub async fn check_named(server: &mut Server, settings: &Settings, visible: &[Ta
     Ok(())
 }
 
+/// Refuses a change of a table that the snapshot could not see. Returns true if the user accepts its loss.
+pub async fn skips_hidden(server: &mut Server, settings: &SourceSettings, id: &TableId) -> Result<bool> {
+    if settings.config.is_set("inconsistent.schema.handling.mode") || !is_hidden(server, id).await? {
+        return Ok(false);
+    }
+    settings.shared.check(
+        Consent::Listed(Loss::MissingRows),
+        format_args!("{id} has changed, but the server hides the table from the user, so it has no copy"),
+        "grant SELECT on it and delete the offsets to take a new snapshot, or name it in table.exclude.list",
+    )?;
+    Ok(true)
+}
+
+/// It is also true for a table that does not exist.
+pub async fn is_hidden(server: &mut Server, id: &TableId) -> Result<bool> {
+    Ok(!is_allowed(server, &probe(id)).await?)
+}
+
 /// A warning if the filters may capture tables that the user cannot see.
 pub async fn hidden_tables(
     server: &mut Server,
@@ -52,8 +71,9 @@ pub async fn hidden_tables(
         return Ok(None);
     }
     Ok(Some(format!(
-        "The user does not have SELECT on all of {}, so a snapshot omits the tables that the server hides there. Grant \
-         SELECT on each whole database and take a new snapshot, or name each table in table.include.list",
+        "The user does not have SELECT on all of {}, so a snapshot omits the tables that the server hides there, and \
+         their first change stops the task. Grant SELECT on each whole database and take a new snapshot, or \
+         name each table in table.include.list",
         listing(&hidden)
     )))
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use connect_api::{Loss, Result};
-use connect_cdc::{Operation, Stored, TableId};
+use connect_cdc::{Consent, Operation, Stored, TableId};
 use connect_db_connections::postgres::{HIDES_ROWS, Row, quote_literal, quote_name};
 
 use crate::catalog::{self, Listed, is_true, text};
@@ -53,7 +53,8 @@ pub async fn run(database: &mut Database, moment: Moment) -> Result<Findings> {
         if !will_add && !setup.shared.accepts(Loss::MissingRows) {
             findings.push(("unpublished", unpublished(database, &tables).await?));
         }
-        findings.push(("operations", publication.as_ref().and_then(|found| operations(&setup, found))));
+        let omitted = publication.as_ref().map(|found| operations(&setup, found)).transpose()?;
+        findings.push(("operations", omitted.flatten()));
         findings.push(("row_filters", row_filters(database, &tables).await?));
         findings.extend(columns(database, &tables, moment).await?);
         let weak = if via_root { weak_partitions(database, &tables, moment).await? } else { None };
@@ -72,7 +73,9 @@ async fn blocked_writes(
     if moment == Moment::BeforeStart {
         let mode = publication::mode(database, publication).await?;
         let (blocked, insert_only) = identities::check(database, publication, &mode).await?;
-        let insert_only = listing(insert_only.iter().map(|table| &table.id)).map(|names| {
+        let may_stop = !setup.shared.skips(Operation::Update) || !setup.shared.skips(Operation::Delete);
+        let stopping = if may_stop { insert_only } else { Vec::new() };
+        let insert_only = listing(stopping.iter().map(|table| &table.id)).map(|names| {
             format!(
                 "Only the inserts of {names} can be captured, because they lack a usable replica identity. An update or \
                  a delete stops the task. If the application makes any, give each a primary key or REPLICA IDENTITY FULL."
@@ -138,9 +141,10 @@ async fn unpublished(database: &mut Database, tables: &[Listed]) -> Result<Optio
     let names = listing(tables.iter().map(|table| &table.id).filter(|id| !published.contains(id)));
     Ok(names.map(|names| {
         format!(
-            "The publication {name} sends no changes of {names}. Add the tables to it, or \
-             leave them out with table.include.list. A partitioned table needs \
-             publish_via_partition_root, and an unlogged table cannot be published."
+            "The publication {name} sends no changes of {names}. Leave them out with table.include.list. Or first {}, \
+             and then add the tables to the publication. A partitioned table needs publish_via_partition_root, and an \
+             unlogged table cannot be published.",
+            identities::FIRST
         )
     }))
 }
@@ -213,7 +217,7 @@ async fn weak_partitions(
     }))
 }
 
-fn operations(setup: &Setup, publication: &Publication) -> Option<String> {
+fn operations(setup: &Setup, publication: &Publication) -> Result<Option<String>> {
     let all = [
         ("insert", Operation::Create),
         ("update", Operation::Update),
@@ -222,12 +226,19 @@ fn operations(setup: &Setup, publication: &Publication) -> Option<String> {
     ];
     let is_missing =
         |(word, operation): &&(&str, Operation)| publication.omits(word) && !setup.shared.skips(*operation);
-    let words = listing(all.iter().filter(is_missing).map(|(word, _)| word))?;
-    Some(format!(
-        "The publication does not send these operations: {words}. Run ALTER PUBLICATION {} SET (publish = 'insert, \
-         update, delete, truncate'), or name them in skipped.operations.",
+    let Some(words) = listing(all.iter().filter(is_missing).map(|(word, _)| word)) else { return Ok(None) };
+    let what = format!("The publication does not send these operations: {words}");
+    let keep = format!(
+        "name them in skipped.operations. Or first {}, and then run ALTER PUBLICATION {} SET (publish = 'insert, \
+         update, delete, truncate')",
+        identities::FIRST,
         quote_name(&setup.publication)
-    ))
+    );
+    // The user has not chosen this publication, but an earlier value of `skipped.operations`.
+    if publication.is_narrowed {
+        setup.shared.check(Consent::Listed(Loss::SkippedChanges), &what, &keep)?;
+    }
+    Ok(Some(format!("{what}. To end this warning, {keep}.")))
 }
 
 /// What the log has of a column.

@@ -10,7 +10,7 @@ use crate::audit::{self, Moment};
 use crate::catalog::{self, is_true, text};
 use crate::database::{Database, connect};
 use crate::setup::Setup;
-use crate::{publication, slot, snapshot};
+use crate::{identities, publication, slot, snapshot};
 
 /// A message names at most this many tables.
 const NAMES_MAX: usize = 10;
@@ -83,7 +83,8 @@ async fn publication(database: &mut Database) -> Result<()> {
             IS_ADMINISTRATOR,
             format!(
                 "Only a superuser can create a publication of all tables. Let one run CREATE \
-                 PUBLICATION {name} FOR ALL TABLES, or set publication.autocreate.mode=filtered."
+                 PUBLICATION {name} FOR ALL TABLES, or set publication.autocreate.mode=filtered. Either way, first {}.",
+                identities::FIRST
             ),
         ),
         _ => (

@@ -116,6 +116,12 @@ impl Decoder {
                 for oid in tables {
                     self.transaction()?.count(lsn);
                     let Some(table) = self.table(oid, None, feed, database).await? else { continue };
+                    // An interrupted snapshot may have written records of which the offset knows nothing.
+                    let loses_nothing = feed.position.snapshot.is_none()
+                        && feed.emitter.coverage().is_empty(table.table.id());
+                    if loses_nothing && self.setup.shared.skips(Operation::Truncate) {
+                        continue;
+                    }
                     if let Some(place) = self.transaction()?.place(feed) {
                         feed.emitter.change(&table.table, Change::Truncate, place)?;
                     }

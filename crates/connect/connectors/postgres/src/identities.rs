@@ -9,8 +9,11 @@ use connect_db_connections::postgres::{Connection, quote_name};
 use crate::audit::{self, listing};
 use crate::catalog::{self, Listed, is_true, quote_table, text};
 use crate::database::Database;
-use crate::publication::{IS_EXCEPTION, Publication};
+use crate::publication::{self, IS_EXCEPTION, Publication};
 use crate::setup::Setup;
+
+/// Every advice to publish a table or its updates begins with this, or it would break the application.
+pub const FIRST: &str = "give each table without a primary key REPLICA IDENTITY FULL, or PostgreSQL will refuse its updates and deletes";
 
 /// The key of the warning.
 pub const BLOCKED_WRITES: &str = "blocked_writes";
@@ -65,10 +68,15 @@ pub async fn check(
         return Err(harmful_identity(&names));
     }
     let is_chosen = existing.is_some() || database.setup.config.is_set("publication.autocreate.mode");
+    let is_narrowed = existing.is_none() && publication::narrows(&database.setup, mode);
     let mut blocked = Vec::new();
     let mut insert_only = Vec::new();
     for Blocked { table, cause } in found {
-        if cause == Cause::Publication && !is_chosen { insert_only.push(table) } else { blocked.push(table) }
+        match cause {
+            Cause::Publication if is_narrowed => {}
+            Cause::Publication if !is_chosen => insert_only.push(table),
+            _ => blocked.push(table),
+        }
     }
     Ok((blocked, insert_only))
 }

@@ -1,5 +1,6 @@
 //! Watches the slot, whose log fills the server's disk if the connector falls behind, and repeats the audit.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use connect_api::{Gauge, Metrics, Result};
@@ -54,13 +55,19 @@ impl Monitor {
             return Ok(());
         }
         let setup = database.setup.clone();
-        // The audit names the tables that stay outside the publication.
-        if repeats && let Err(error) = publication::extend(database).await {
-            setup.health.note(format_args!("Cannot add tables to the publication: {error}"));
+        // The audit names the tables that stay outside the publication, and the next one tries again.
+        let mut refused = BTreeSet::new();
+        if repeats {
+            match publication::extend(database).await {
+                Ok(tables) => refused = tables,
+                Err(error) => {
+                    setup.health.note(format_args!("Cannot add tables to the publication: {error}"))
+                }
+            }
         }
         let mut outcome = audit::run(database, Moment::Running).await;
         if repeats && outcome.is_ok() {
-            outcome = unpublished::check(database, feed.emitter.coverage()).await.and(outcome);
+            outcome = unpublished::check(database, feed.emitter.coverage(), &refused).await.and(outcome);
         }
         if repeats && outcome.is_ok() {
             outcome = self.watch.check(database, feed.emitter.coverage()).await.and(outcome);

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use connect_api::{Error, Result};
-use connect_cdc::TableId;
+use connect_cdc::{Operation, TableId};
 use connect_db_connections::postgres::{Row, quote_literal, quote_name};
 use serde_json::Value as Json;
 use tracing::info;
@@ -18,6 +18,10 @@ use crate::setup::Setup;
 const MODE: &str = "publication.autocreate.mode";
 /// The comment on a publication of single tables that a connector has made without being told which kind to make.
 const MANAGED: &str = "Barnabas Connect adds the tables that it captures.";
+/// The comment on a publication that a connector has made without updates and deletes, because it skips them.
+const NARROWED: &str = "Barnabas Connect follows skipped.operations.";
+/// The application's writes wait behind a lock that waits. It is shorter than the default of `deadlock_timeout`.
+const LOCK_TIMEOUT: &str = "500ms";
 /// SQL: whether the row `r` of `pg_publication_rel` keeps its table out, as `EXCEPT` does from PostgreSQL 19.
 pub const IS_EXCEPTION: &str = "coalesce(to_jsonb(r) ->> 'prexcept' = 'true', false)";
 
@@ -25,6 +29,8 @@ pub struct Publication {
     pub has_all_tables: bool,
     /// The connector adds the tables that it captures, also while it runs.
     pub is_managed: bool,
+    /// It lacks updates and deletes because of `skipped.operations`.
+    pub is_narrowed: bool,
     via_root: bool,
     /// Its row of `pg_publication`, whose columns differ between versions.
     json: Json,
@@ -52,6 +58,7 @@ pub async fn read(database: &mut Database) -> Result<Option<Publication>> {
     Ok(Some(Publication {
         has_all_tables: json["puballtables"] == true,
         is_managed: row.text(1) == Some(MANAGED) && !database.setup.config.is_set(MODE),
+        is_narrowed: row.text(1) == Some(NARROWED),
         via_root: json["pubviaroot"] == true,
         json,
     }))
@@ -85,35 +92,65 @@ async fn owns_captured(database: &mut Database, tables: &[Listed]) -> Result<boo
     Ok(captured.all(|table| !foreign.contains(&table.oid.to_string())))
 }
 
-/// Adds the captured tables that a managed publication lacks, except those that it would block. `watch` then finds
-/// their earlier rows.
-pub async fn extend(database: &mut Database) -> Result<()> {
+/// Whether a new publication leaves out updates and deletes, and so blocks no table. A managed one blocks none anyway.
+pub fn narrows(setup: &Setup, mode: &str) -> bool {
+    // That strategy ends the windows of incremental snapshots with deletes.
+    let needs_deletes = setup.choice("incremental.snapshot.watermarking.strategy") == "insert_delete";
+    let is_skipped = setup.shared.skips(Operation::Update) && setup.shared.skips(Operation::Delete);
+    is_skipped && !needs_deletes && !manages(setup, mode)
+}
+
+fn manages(setup: &Setup, mode: &str) -> bool {
+    mode == "filtered" && !setup.config.is_set(MODE)
+}
+
+/// Adds the captured tables that a managed publication lacks. Those that it would block join the publication of inserts.
+/// `watch` then finds their earlier rows. Returns the oids of the tables that the server refuses to add.
+pub async fn extend(database: &mut Database) -> Result<BTreeSet<u32>> {
     let setup = database.setup.clone();
-    let Some(publication) = read(database).await?.filter(|found| found.is_managed) else { return Ok(()) };
+    let mut refused = BTreeSet::new();
+    let Some(publication) = read(database).await?.filter(|found| found.is_managed) else {
+        return Ok(refused);
+    };
     let present = members(database, &setup.publication).await?;
     let all = catalog::tables(database.connection().await?).await?;
     let by_oid = catalog::by_oid(&all);
-    let is_lacking = |table: &&Listed| {
-        table.is_logged
-            && setup.shared.captures(&table.id)
-            && !catalog::lineage(table, &by_oid).iter().any(|member| present.contains(&member.id))
+    let is_among = |table: &Listed, members: &BTreeSet<TableId>| {
+        catalog::lineage(table, &by_oid).iter().any(|member| members.contains(&member.id))
     };
-    let mut lacking: Vec<&Listed> = all.iter().filter(is_lacking).collect();
+    let is_lacking =
+        |table: &&Listed| table.is_logged && setup.shared.captures(&table.id) && !is_among(table, &present);
+    let lacking: Vec<&Listed> = all.iter().filter(is_lacking).collect();
     if lacking.is_empty() {
-        return Ok(());
+        return Ok(refused);
     }
+    let inserted = members(database, &setup.insert_publication).await?;
     // Only a start sets the identities, so a table that waits for one counts as blocked too.
-    let blocked = identities::without_identity(database, &all, &publication).await?;
-    for table in all.iter().filter(|table| blocked.contains(&table.oid)) {
-        let lineage = catalog::lineage(table, &by_oid);
-        lacking.retain(|table| lineage.iter().all(|member| member.oid != table.oid));
-    }
-    if let Some(list) = list(lacking.iter().map(|table| &table.id)) {
-        let sql = format!("ALTER PUBLICATION {} ADD TABLE {list}", quote_name(&setup.publication));
+    let keyless = identities::without_identity(database, &all, &publication).await?;
+    let keyless = all.iter().filter(|table| keyless.contains(&table.oid));
+    let blocked: BTreeSet<u32> =
+        keyless.flat_map(|table| catalog::lineage(table, &by_oid)).map(|table| table.oid).collect();
+    for table in lacking {
+        let target = match blocked.contains(&table.oid) {
+            true if is_among(table, &inserted) => continue,
+            true => &setup.insert_publication,
+            false => &setup.publication,
+        };
+        let name = quote_table(&table.id);
+        let sql = format!("ALTER PUBLICATION {} ADD TABLE ONLY {name}", quote_name(target));
         info!("The connector runs: {sql}");
-        audit::query(database, &sql).await?;
+        // The earlier rows of an open transaction would be neither published nor visible to `watch`.
+        let lock = format!("SET LOCAL lock_timeout = '{LOCK_TIMEOUT}'; LOCK TABLE {name} IN SHARE MODE");
+        match audit::query(database, &format!("{lock}; {sql}")).await {
+            Err(error) if error.is_retriable() => return Err(error),
+            Err(error) => {
+                setup.health.note(format_args!("Cannot add {} to the publication: {error}", table.id));
+                refused.insert(table.oid);
+            }
+            Ok(_) => {}
+        }
     }
-    Ok(())
+    Ok(refused)
 }
 
 /// The included generated columns that the log lacks. One that the publication sends is only newer than the change.
@@ -212,7 +249,7 @@ fn creation(
     let (inserted, tables): (Vec<&Listed>, Vec<&Listed>) =
         tables.iter().filter(|table| table.is_logged).partition(|table| insert_only.contains(&table.oid));
     let name = quote_name(&setup.publication);
-    let is_managed = mode == "filtered" && !setup.config.is_set(MODE);
+    let is_managed = manages(setup, mode);
     let tables = match mode {
         "all_tables" => " FOR ALL TABLES".to_owned(),
         "no_tables" => String::new(),
@@ -234,17 +271,25 @@ fn creation(
     if version >= 180_000 {
         options.push("publish_generated_columns = stored");
     }
+    let only_inserts = if version >= 110_000 { "publish = 'insert, truncate'" } else { "publish = 'insert'" };
+    let is_narrowed = narrows(setup, mode);
+    options.extend(is_narrowed.then_some(only_inserts));
     let with = if options.is_empty() { String::new() } else { format!(" WITH ({})", options.join(", ")) };
-    let comment =
-        if is_managed { format!("; COMMENT ON PUBLICATION {name} IS '{MANAGED}'") } else { String::new() };
-    let mut sql = format!("CREATE PUBLICATION {name}{tables}{with}{comment}");
-    if let Some(list) = list(inserted.iter().map(|table| &table.id)) {
+    let mut sql = format!("CREATE PUBLICATION {name}{tables}{with}");
+    if is_narrowed {
+        sql += &format!("; COMMENT ON PUBLICATION {name} IS '{NARROWED}'");
+    }
+    if is_managed {
+        sql += &format!("; COMMENT ON PUBLICATION {name} IS '{MANAGED}'");
+        // It is made even without tables, because a slot cannot follow a publication that is younger than its changes.
         let name = quote_name(&setup.insert_publication);
-        options.push(if version >= 110_000 { "publish = 'insert, truncate'" } else { "publish = 'insert'" });
+        let list = list(inserted.iter().map(|table| &table.id));
+        let tables = list.map(|list| format!(" FOR TABLE {list}")).unwrap_or_default();
+        options.push(only_inserts);
         let options = options.join(", ");
         // A user who has dropped an earlier publication may have overlooked this one.
         sql += &format!(
-            "; DROP PUBLICATION IF EXISTS {name}; CREATE PUBLICATION {name} FOR TABLE {list} WITH ({options})"
+            "; DROP PUBLICATION IF EXISTS {name}; CREATE PUBLICATION {name}{tables} WITH ({options})"
         );
     }
     Ok(sql)

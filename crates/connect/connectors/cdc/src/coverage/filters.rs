@@ -17,6 +17,35 @@ pub fn to_text(settings: &Settings) -> Option<String> {
     (!lists.is_empty()).then(|| serde_json::json!(lists).to_string())
 }
 
+/// The filters of the task before.
+pub struct Earlier {
+    namespaces: Filter,
+    tables: Filter,
+    columns: Filter,
+    has_other_columns: bool,
+}
+
+impl Earlier {
+    pub fn parse(settings: &Settings, text: &str) -> Earlier {
+        let lists: Properties = serde_json::from_str(text).unwrap_or_default();
+        let list = |key: &String| lists.get(key).map_or("", String::as_str);
+        let filter = |subject| {
+            let [include, exclude] = keys(subject).map(|key| Patterns::parse(list(&key)).unwrap_or_default());
+            Filter { include, exclude }
+        };
+        Earlier {
+            namespaces: filter(settings.family.namespace()),
+            tables: filter("table"),
+            columns: filter("column"),
+            has_other_columns: keys("column").iter().any(|key| list(key) != settings.config.string(key)),
+        }
+    }
+
+    pub fn captures(&self, table: &TableId) -> bool {
+        self.namespaces.allows(&table.namespace) && self.tables.allows(&table.to_string())
+    }
+}
+
 /// The tables of which the `earlier` filters captured less, each with what is new.
 pub async fn additions(
     settings: &Settings,
@@ -27,20 +56,14 @@ pub async fn additions(
     if settings.snapshot.mode == SnapshotMode::NoData {
         return Ok(added);
     }
-    let lists: Properties = serde_json::from_str(earlier).unwrap_or_default();
-    let list = |key: &String| lists.get(key).map_or("", String::as_str);
-    let [namespaces, tables, columns] = [settings.family.namespace(), "table", "column"].map(|subject| {
-        let [include, exclude] = keys(subject).map(|key| Patterns::parse(list(&key)).unwrap_or_default());
-        Filter { include, exclude }
-    });
-    let has_other_columns = keys("column").iter().any(|key| list(key) != settings.config.string(key));
+    let earlier = Earlier::parse(settings, earlier);
     for table in database.tables().await? {
         if !settings.captures(&table) || !settings.snapshot.includes(&table) {
             continue;
         }
-        if !namespaces.allows(&table.namespace) || !tables.allows(&table.to_string()) {
+        if !earlier.captures(&table) {
             added.push((table, "the table was added to the filters".to_owned()));
-        } else if has_other_columns {
+        } else if earlier.has_other_columns {
             let definition = match database.describe(&table).await {
                 Err(error) if error.is_retriable() => return Err(error),
                 found => found.ok().flatten(),
@@ -48,7 +71,7 @@ pub async fn additions(
             let mut names: Vec<String> =
                 definition.into_iter().flat_map(|found| found.columns).map(|column| column.name).collect();
             names.retain(|name| {
-                settings.includes_column(&table, name) && !columns.allows(&format!("{table}.{name}"))
+                settings.includes_column(&table, name) && !earlier.columns.allows(&format!("{table}.{name}"))
             });
             if !names.is_empty() {
                 added.push((table, format!("the column filters now include {}", listing(&names))));

@@ -19,6 +19,8 @@ use crate::{ChunkQuery, Chunks, Row, Settings, TableDefinition, TableId};
 const FILTERS: &str = "barnabas.filters";
 const GAPS: &str = "barnabas.gaps";
 const HIDING: &str = "barnabas.hiding";
+/// The cause of a gap whose rows are all changes since the connector's start, which every `snapshot.mode` must deliver.
+const LATE: &str = "the table was written to before the connector could publish it";
 const SAMPLE_ROWS: usize = 100;
 /// The time that the log has for the inserts before the rows count as missing.
 const GRACE_PERIOD: Duration = Duration::from_secs(1);
@@ -95,6 +97,17 @@ impl Coverage {
         }
     }
 
+    /// The same for a new table whose first changes are not in the log. Its rows are read, or the task stops.
+    pub fn report_late(&mut self, table: &TableId) {
+        self.report_missing(table, LATE);
+    }
+
+    /// Whether the filters of the task before left the table out. Its rows may then be older than the connector.
+    pub fn is_added_to_filters(&self, table: &TableId) -> bool {
+        let earlier = self.earlier_filters.as_ref();
+        earlier.is_some_and(|text| !filters::Earlier::parse(&self.settings, text).captures(table))
+    }
+
     /// A snapshot that is not incremental will read all rows of these tables.
     pub fn on_snapshot<'a>(&mut self, tables: impl IntoIterator<Item = &'a TableId>) {
         for table in tables {
@@ -127,6 +140,11 @@ impl Coverage {
     /// Why the table needs a snapshot, if it does.
     pub(crate) fn cause(&self, table: &TableId) -> Option<&str> {
         self.missing.get(table).map(String::as_str)
+    }
+
+    /// Whether the table needs a snapshot because of [`Coverage::report_late`].
+    pub(crate) fn is_late(&self, table: &TableId) -> bool {
+        self.cause(table) == Some(LATE)
     }
 
     /// A signal has stopped the table's snapshot.
@@ -224,7 +242,7 @@ impl Coverage {
     fn confirm(&mut self, table: &TableId, cause: &str) {
         self.samples.remove(table);
         self.unreported.remove(table);
-        if self.settings.may_snapshot(table) {
+        if self.settings.may_snapshot(table) || cause == LATE {
             self.missing.insert(table.clone(), cause.to_owned());
         } else {
             self.warn(table, cause);

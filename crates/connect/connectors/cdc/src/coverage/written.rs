@@ -105,6 +105,11 @@ impl Coverage {
         self.written.find(table)?.key.as_deref()
     }
 
+    /// Whether the table's topic may have records.
+    pub(crate) fn may_have_records(&self, table: &TableId) -> bool {
+        self.written.may_have(table)
+    }
+
     /// Whether the table has had no row up to the present place of the log.
     pub fn is_empty(&self, table: &TableId) -> bool {
         !self.written.may_have(table) && self.settings.may_snapshot(table) && !self.has_gaps()

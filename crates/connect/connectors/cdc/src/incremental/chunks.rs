@@ -99,7 +99,7 @@ impl<'a> ChunkQuery<'a> {
         ChunkQuery { has_null_key: true, after: None, until: None, ..self }.read_all(database).await
     }
 
-    async fn read_all(self, database: &mut impl Chunks) -> Result<Vec<Row>> {
+    pub(super) async fn read_all(self, database: &mut impl Chunks) -> Result<Vec<Row>> {
         let limit = self.limit + EXTRA_ROWS_MAX;
         let rows = database.rows(&ChunkQuery { limit, ..self }).await?.rows;
         if rows.len() >= limit {

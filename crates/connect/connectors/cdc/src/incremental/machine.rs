@@ -139,6 +139,16 @@ impl Incremental {
             self.coverage.clear(&table);
             return Ok(());
         }
+        if self.settings.routes_outbox() {
+            return self
+                .give_up(&table, Error::data("an outbox may have deleted its messages"), database)
+                .await;
+        }
+        if self.settings.snapshot.select_override(&table).is_some() {
+            return self
+                .give_up(&table, Error::data("it would ignore the table's own SELECT"), database)
+                .await;
+        }
         if database.is_filtered(&table).await? {
             let leak = Error::data("it would also send the rows or columns that the publication leaves out");
             return self.give_up(&table, leak, database).await;
@@ -337,7 +347,15 @@ impl Incremental {
             &self.settings,
             definition.ok_or_else(|| Error::data("The table no longer exists or is not captured."))?,
         )?;
-        let (key, identity) = keys(&table, job)?;
+        let (key, identity) = match keys(&table, job) {
+            // Without a key, a row that has a record already would be in the topic twice.
+            Err(error)
+                if self.coverage.is_late(&job.table) && !self.coverage.may_have_records(&job.table) =>
+            {
+                return self.read_whole(table, error, database).await.map(Some);
+            }
+            keys => keys?,
+        };
         let columns: Vec<String> =
             key.iter().map(|index| table.definition().columns[*index].name.clone()).collect();
         let limit = count(&self.settings.config, "incremental.snapshot.chunk.size");
@@ -373,6 +391,25 @@ impl Incremental {
         }
         self.rows_read += chunk.rows.len();
         Ok(Some(Window::new(id, table, identity, chunk)))
+    }
+
+    /// A table without a key as a single chunk. One that is too large fails with `keyless`.
+    async fn read_whole(
+        &mut self,
+        table: Table,
+        keyless: Error,
+        database: &mut impl Chunks,
+    ) -> Result<Window> {
+        self.coverage.on_first_chunk(table.id());
+        let limit = count(&self.settings.config, "incremental.snapshot.chunk.size");
+        let query = ChunkQuery { is_read_only: true, ..ChunkQuery::new(table.definition(), limit) };
+        let rows = match query.read_all(database).await {
+            Err(error) if error.kind() == ErrorKind::Data => return Err(keyless),
+            rows => rows?,
+        };
+        self.claim_topic(&table)?;
+        self.rows_read += rows.len();
+        Ok(Window::new(new_id(), table, Vec::new(), Chunk { rows, last_key: None }))
     }
 
     async fn write_watermark(&self, database: &mut impl Chunks, id: &str, opens: bool) -> Result<()> {

@@ -13,6 +13,8 @@ use crate::values::Cell;
 /// `binlog_row_event_max_size`, 8 KiB by default.
 const IMAGES_MAX: usize = 1 << 20;
 const CELLS_MAX: usize = 16 << 20;
+/// A flag of an event with rows.
+const NO_FOREIGN_KEY_CHECKS: u64 = 1 << 1;
 
 pub struct TableMap {
     /// The number by which the next events name the table.
@@ -93,6 +95,8 @@ pub enum Operation {
 pub struct Rows {
     pub table_number: u64,
     pub operation: Operation,
+    /// False with `foreign_key_checks=0`, under which no change cascades.
+    pub follows_foreign_keys: bool,
     has_all_columns: bool,
     has_partial_json: bool,
     is_compressed: bool,
@@ -107,7 +111,7 @@ impl Rows {
         is_compressed: bool,
     ) -> Result<Rows> {
         let table_number = input.little(6)?;
-        input.take(2)?;
+        let flags = input.little(2)?;
         if has_extra {
             input.little(2).and_then(|length| input.take(length.saturating_sub(2)))?;
         }
@@ -119,6 +123,7 @@ impl Rows {
         Ok(Rows {
             table_number,
             operation,
+            follows_foreign_keys: flags & NO_FOREIGN_KEY_CHECKS == 0,
             has_all_columns,
             has_partial_json: false,
             is_compressed,

@@ -58,7 +58,7 @@ pub struct Reader {
     pub(super) harmless_xids: BTreeSet<String>,
     chunks: ChunkState,
     /// The position of the snapshot that follows this reader.
-    until: Option<Position>,
+    pub(super) until: Option<Position>,
 }
 
 impl Reader {

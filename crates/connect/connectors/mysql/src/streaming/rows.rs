@@ -10,8 +10,8 @@ use crate::binlog::{Layout, Operation, Rows, TableMap};
 use crate::capture::Capture;
 use crate::cascades::Parent;
 use crate::catalog::Table;
-use crate::online;
 use crate::values::Captured;
+use crate::{online, privileges};
 
 const ADVICE: &str = "The schema history lacks some DDL. Delete the history topic and set snapshot.mode=recovery if no \
                       table has changed since the stored offset, or else take a new snapshot";
@@ -108,10 +108,10 @@ impl Reader {
             _ if online::changed_table(&capture.catalog, id).is_some_and(hides_column) => None,
             Some(declared) if declared.is_sequence => None,
             Some(declared) => Some(capture.captured(id, declared).await?),
+            None if privileges::skips_hidden(&mut capture.server, &capture.settings, id).await? => None,
             None => {
                 return Err(Error::data(format!(
-                    "the definition of {id} is unknown. If the snapshot could not see the table, grant SELECT on it \
-                     and take a new snapshot. {ADVICE}"
+                    "the definition of {id} is unknown. If the snapshot could not see the table, take a new one. {ADVICE}"
                 )));
             }
         };
@@ -119,7 +119,9 @@ impl Reader {
     }
 
     pub(super) fn on_rows(&mut self, rows: &Rows, capture: &mut Capture) -> Result<()> {
-        if let Some(parent) = self.parents.get(&rows.table_number) {
+        if rows.follows_foreign_keys
+            && let Some(parent) = self.parents.get(&rows.table_number)
+        {
             parent.check(rows, capture)?;
         }
         let mapped = match self.mapped.get(&rows.table_number) {

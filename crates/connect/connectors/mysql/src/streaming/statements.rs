@@ -115,8 +115,9 @@ impl Reader {
             return Ok(());
         };
         let Some(table) = self.captured(&id, capture).await? else { return Ok(()) };
-        // A table that has never had rows loses none.
-        if self.unwritten.contains(&id) && capture.settings.shared.skips(Operation::Truncate) {
+        if self.has_had_no_rows(&id, capture.emitter.coverage())
+            && capture.settings.shared.skips(Operation::Truncate)
+        {
             return Ok(());
         }
         capture.emitter.change(

@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use connect_api::{Loss, Result};
-use connect_cdc::{Consent, Operation, Shape, TableId};
+use connect_cdc::{Consent, Coverage, Operation, Shape, TableId};
 
 use super::Reader;
 use crate::capture::Capture;
@@ -17,6 +17,11 @@ const PRESENT: u32 = 0;
 const GONE: u32 = 1;
 
 impl Reader {
+    /// Such a table loses no rows. An interrupted snapshot may have written records of which the offset knows nothing.
+    pub(super) fn has_had_no_rows(&self, id: &TableId, coverage: &Coverage) -> bool {
+        self.unwritten.contains(id) || self.until.is_none() && coverage.is_empty(id)
+    }
+
     /// The clauses for partitions and tablespaces. Those that remove rows are refused.
     pub(super) fn check_moved_rows(&mut self, statement: &Statement, capture: &mut Capture) -> Result<()> {
         let Statement::AlterTable(id, clauses) = statement else { return Ok(()) };
@@ -42,10 +47,14 @@ impl Reader {
                         coverage
                             .check_removed(id, "ALTER IGNORE has added a key, which removes duplicates")?;
                     }
-                } else if removes && !self.unwritten.contains(id) && !settings.skips(Operation::Delete) {
+                } else if removes
+                    && !self.has_had_no_rows(id, coverage)
+                    && !settings.skips(Operation::Delete)
+                    && !settings.routes_outbox()
+                {
                     settings.check(
                         Consent::Listed(Loss::SkippedChanges),
-                        format_args!("{words} has removed rows of {id}, and the binlog has no deletes for them"),
+                        format_args!("{words} may have removed rows of {id}, and the binlog has no deletes for them"),
                         "remove them in the targets too and then accept this, or take a new snapshot into empty targets",
                     )?;
                 }

@@ -11,7 +11,7 @@ use super::state::{self, State, States};
 use crate::audit::query;
 use crate::catalog::{self, Listed};
 use crate::database::Database;
-use crate::scan;
+use crate::{publication, scan};
 
 /// The offset's member with the last reading.
 const SHAPES: &str = "barnabas.shapes";
@@ -46,6 +46,7 @@ impl Watch {
             coverage.check_origin(id, state.oid)?;
         }
         if let Some(last) = &self.last {
+            let is_managed = publication::read(database).await?.is_some_and(|found| found.is_managed);
             for table in &tables {
                 let Some(state) = states.get_mut(&table.id).filter(|state| state.is_published) else {
                     continue;
@@ -57,7 +58,19 @@ impl Watch {
                         coverage.check_removed(&table.id, &cause)?;
                     }
                 }
-                if let Some(cause) = missing_rows(database, table, state, last, &tables).await? {
+                let cause = missing_rows(database, table, state, last, &tables).await?;
+                if is_managed
+                    && old.is_none()
+                    && !last.values().any(|old| old.is_published && old.has(table.oid))
+                    && !coverage.is_added_to_filters(&table.id)
+                {
+                    // An outbox usually deletes a message in the transaction that inserts it.
+                    let is_own_member = table.parent.is_none();
+                    let is_outbox = is_own_member && database.setup.shared.routes_outbox();
+                    if cause.is_some() || is_outbox && has_pages(database, state).await? {
+                        coverage.report_late(&table.id);
+                    }
+                } else if let Some(cause) = cause {
                     if let Some(old) = old {
                         coverage.assume_written(&table.id, old.oid, &old.shape.key_names());
                     }
@@ -139,7 +152,7 @@ async fn missing_rows(
     tables: &[Listed],
 ) -> Result<Option<String>> {
     let Some(old) = last.get(&table.id).filter(|old| old.oid == table.oid) else {
-        let was_known = last.values().any(|old| old.oid == table.oid || old.partitions.contains(&table.oid));
+        let was_known = last.values().any(|old| old.has(table.oid));
         let has_rows = match was_known {
             true => has_rows_before_last_ddl(database, table).await?,
             false => has_rows_before_capture(database, table).await?,
@@ -241,12 +254,14 @@ async fn has_rows_before_capture(database: &mut Database, table: &Listed) -> Res
            UNION ALL SELECT xmin, cmin FROM pg_catalog.pg_attribute a \
              WHERE attrelid = '{oid}' AND to_jsonb(a) ->> 'atthasmissing' = 'true' \
            UNION ALL SELECT r.xmin, r.cmin FROM pg_catalog.pg_publication_rel r \
-             JOIN pg_catalog.pg_publication p ON p.oid = prpubid WHERE prrelid = '{oid}' AND pubname = {publication} \
+             JOIN pg_catalog.pg_publication p ON p.oid = prpubid WHERE prrelid = '{oid}' \
+             AND pubname IN ({publication}, {inserts}) \
          ) ddl (xact, command) WHERE CASE WHEN own.xact = ddl.xact THEN own.command::text::int8 < ddl.command::text::int8 \
            ELSE age(own.xact) NOT BETWEEN 0 AND age(ddl.xact) \
              AND NOT ddl.xact = (SELECT xmin FROM pg_catalog.pg_attribute WHERE attrelid = '{oid}' AND attnum = -1) END)",
         oid = table.oid,
         publication = quote_literal(&database.setup.publication),
+        inserts = quote_literal(&database.setup.insert_publication),
     );
     Ok(has_row(database, table, &condition).await?.unwrap_or(false))
 }

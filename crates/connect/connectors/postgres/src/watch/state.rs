@@ -49,6 +49,13 @@ pub struct State {
     pub altered: BTreeSet<usize>,
 }
 
+impl State {
+    /// Whether the oid is that of the table or of one of its partitions.
+    pub fn has(&self, oid: u32) -> bool {
+        self.oid == oid || self.partitions.contains(&oid)
+    }
+}
+
 /// A partition that is not partitioned itself.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Leaf {
