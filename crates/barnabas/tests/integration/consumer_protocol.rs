@@ -139,7 +139,7 @@ async fn a_member_that_does_not_poll_leaves(case: Case) {
 
 async fn both_protocols_share_a_group(case: Case) {
     let config = ConsumerConfig { auto_commit: true, heartbeat_interval: 5 * TICK, ..case.config() };
-    let mut classic = case.subscribe(config.clone().into());
+    let mut classic = case.subscribe(config.clone());
     let mut upgraded = case.member(config);
     read(&mut [&mut classic], PARTITIONS).await;
     read(&mut [&mut classic, &mut upgraded], 0).await;

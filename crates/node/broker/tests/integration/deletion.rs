@@ -157,7 +157,11 @@ fn logs_without_a_topic_id_are_renamed() {
 /// The log is unreadable because its message of format 0 claims to be compressed, and is not.
 #[test]
 fn unreadable_log_is_deleted_with_its_topic() {
-    let (mut node, old) = with_records(1);
+    let mut node = Node::new(1);
+    node.files.sync_directory("/".as_ref()).unwrap();
+    let old = node.create_topic("t", PARTITIONS, &[("flush.messages", "1")]);
+    let connection = node.connect(0);
+    produce(&mut node, connection, "t");
     let mut message = vec![0; 100];
     message[11] = 88;
     message[17] = 1;

@@ -82,7 +82,7 @@ fn only_a_backup_reads_deleted_records_and_only_until_its_pin_expires() {
     assert_eq!(fetch(&mut node, PINNED_READER), Ok(5));
     node.pass(ROUND_MS);
     assert_eq!(fetch(&mut node, PINNED_READER), Err(ErrorCode::OffsetOutOfRange));
-    assert_eq!(counts(&node)[0], 1);
+    assert_eq!(counts(&node)[0], 0);
 
     allow_all_except(&mut node, &[(Operation::ClusterAction, Resource::Cluster)]);
     assert_eq!(fetch(&mut node, PINNED_READER), Err(ErrorCode::TopicAuthorizationFailed));

@@ -162,9 +162,8 @@ fn deleted_records_leave_the_disk_although_later_ones_stay() {
         let mut node = Node::new(2);
         node.journal_bytes = 1 << 20;
         node.restart(2, false);
-        node.commit(vec![cluster_config(SAFE)]);
-        let topic_id = node.create_topic("t", 1, &[("retention.ms", "-1")]);
-        node.create_topic("other", 1, &[]);
+        let topic_id = node.create_topic("t", 1, &[("retention.ms", "-1"), ("flush.messages", "1")]);
+        node.create_topic("other", 1, &[("flush.messages", "1")]);
         let client = node.connect(0);
         for _ in 0..3 {
             crate::produce_fetch::produce(&mut node, client, "t", vec![(0, batch(&["secret"]))]);

@@ -45,10 +45,9 @@ impl OpenLogs<'_> {
 
     /// Lets retention remove the deleted records of the active segment.
     pub(super) fn roll_deleted(&mut self, turn: &mut Turn, slot: Slot) {
-        let Some(partition) = self.partitions.at_mut(slot) else { return };
-        if partition.offline || !self.cluster.layers().has_safe_defaults() {
+        let Some(partition) = self.partitions.at_mut(slot).filter(|partition| !partition.offline) else {
             return;
-        }
+        };
         match partition.log.stored.roll_deleted(turn.now.wall_ms) {
             Ok(true) => {
                 self.logs.erase_from_journal(partition.directory);
