@@ -60,7 +60,7 @@ impl Edit<'_> {
         // For example, the last value of a `oneof` hides earlier ones, which an edit could bring back.
         if schema.decode_plain(&merged, message).ok() != schema.decode_plain(edited, message).ok() {
             return Err(Error::input(
-                "the original has unusual bytes that this edit cannot keep. Choose a subject to encode it anew",
+                "the original has unusual bytes that this edit cannot keep. Choose a subject to encode it again",
             ));
         }
         if let hidden @ 1.. = protobuf::unknown_bytes(&descriptor, &merged) {

@@ -181,7 +181,7 @@ async fn queue_detail(access: Access, Path(path): Path<GroupPath>) -> Result<Jso
         Some(_) => letter_counts(&access, &watch::look(&access, false).await?.snapshot).await,
         None => Default::default(),
     };
-    let lag = complete_sum(offsets?.iter().map(|one| one.share_lag));
+    let lag = complete_sum(offsets?.iter().map(|offset| offset.share_lag));
     let partitions = activity.as_deref().unwrap_or_default();
     let keys = partitions.iter().filter_map(|Activity { topic, partition, slowest_key, .. }| {
         Some(KeyInPartition { topic: topic.clone(), partition: *partition, key: (*slowest_key)? })

@@ -102,7 +102,7 @@ pub async fn topic_detail(
     if snapshot.layout.brokers.may_describe_configs {
         row.mirror = Copies::read(&access.cluster, &snapshot.control.copies).await.mirrors.remove(&topic.id);
     }
-    row.records = complete_sum(partitions.iter().map(|one| one.records));
+    row.records = complete_sum(partitions.iter().map(|partition| partition.records));
     row.size = complete_sum(partitions.iter().map(PartitionRow::size_of_replicas));
     let number = |key| configs::value(&configs, key).and_then(|text| text.parse().ok());
     Ok(Json(TopicDetail {
