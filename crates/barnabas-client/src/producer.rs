@@ -34,7 +34,7 @@ pub use config::{Acks, Partitioning, ProducerConfig};
 use leaders::Node;
 pub use outcomes::Delivery;
 use outcomes::{Failures, Mark};
-pub use partitioner::{Partitioner, murmur2, partition_of_key};
+pub use partitioner::{Partitioner, murmur2, partition_of_key, usual_partitions};
 use shutdown::Handle;
 pub use transactional::{
     AbortableError, FatalError, Transaction, TransactionError, TransactionalConfig, TransactionalProducer,

@@ -4,4 +4,4 @@
 pub use crate::cluster::CoordinatorKind;
 pub use crate::connection::Connection;
 pub use crate::consumer::{Assignments, GroupOffsets, LogEvents, Member, PartitionReader, PositionReset};
-pub use crate::producer::{BatchCompletion, BatchOutcome, ProducerBatch};
+pub use crate::producer::{BatchCompletion, BatchOutcome, ProducerBatch, usual_partitions};

@@ -4,13 +4,14 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use bytes::Bytes;
+use client::raw::usual_partitions;
 use client::{Admin, ConsumerRecord, Error, ProducerRecord, partition_of_key};
 
 use crate::existing::Existing;
 use crate::warnings::warn_once;
 use crate::{Numbered, Warnings};
 
-/// A topic with so few offsets is searched completely. That also finds keys from before it has gained partitions.
+/// The search of a topic with more offsets takes long enough to be announced.
 const SMALL_TOPIC_OFFSETS: i64 = 1_000_000;
 
 /// The tombstones of an input that name no partition.
@@ -108,30 +109,17 @@ impl Tombstones {
     ) -> Result<(), Error> {
         let existing = Existing::describe(admin, topic).await?;
         let offsets: i64 = existing.ranges.values().map(|range| range.end - range.start).sum();
-        let mut first: BTreeSet<i32> =
-            self.partitions.keys().flat_map(|key| usual_partitions(key, count)).collect();
-        if offsets <= SMALL_TOPIC_OFFSETS {
-            first.extend(0..count);
-        } else {
+        if offsets > SMALL_TOPIC_OFFSETS {
             warn_once!(
                 warnings,
                 "The topic has up to {offsets} records, which are searched for the keys to delete. --partition skips that."
             );
         }
-        self.read(&existing, &first).await?;
-        // The key may be from before the topic has gained partitions, or from a partitioner that is not known here.
-        if self.is_any_missing() {
-            self.read(&existing, &(0..count).filter(|partition| !first.contains(partition)).collect())
-                .await?;
-        }
-        Ok(())
-    }
-
-    async fn read(&mut self, existing: &Existing, partitions: &BTreeSet<i32>) -> Result<(), Error> {
+        // The key may also be from before the topic has gained partitions, or from any partitioner.
         let mut ranges = BTreeMap::new();
-        for partition in partitions {
+        for partition in 0..count {
             let offline = || Error::Disconnected(format!("partition {partition} is not available").into());
-            ranges.insert(*partition, existing.ranges.get(partition).ok_or_else(offline)?.clone());
+            ranges.insert(partition, existing.ranges.get(&partition).ok_or_else(offline)?.clone());
         }
         let has_several_keys = self.partitions.len() > 1;
         let mut wants_more = |record: &ConsumerRecord| {
@@ -149,22 +137,4 @@ impl Tombstones {
 
 fn key_to_delete(record: &ProducerRecord) -> Option<&Bytes> {
     if record.value.is_none() && record.partition.is_none() { record.key.as_ref() } else { None }
-}
-
-/// The partitions that the default partitioners of Java, librdkafka and Sarama choose.
-fn usual_partitions(key: &[u8], count: i32) -> [i32; 3] {
-    let crc32 = crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32IsoHdlc, key) as u32;
-    let step = |hash: u32, byte: &u8| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193);
-    let fnv1a = key.iter().fold(0x811c_9dc5, step).cast_signed().unsigned_abs();
-    let of_hash = |hash: u32| (hash % count.cast_unsigned()).cast_signed();
-    [partition_of_key(key, count), of_hash(crc32), of_hash(fnv1a)]
-}
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn the_hashes_are_those_of_other_clients() {
-        // CRC-32 gives 0xe8b7be43 for this key, and FNV-1a gives 0xe40c292c.
-        assert_eq!(super::usual_partitions(b"a", 1000)[1..], [907, 76]);
-    }
 }

@@ -86,6 +86,12 @@ impl fmt::Debug for Partitioner {
     }
 }
 
+/// The partitions that the default partitioners of Java, librdkafka and Sarama choose for a key.
+pub fn usual_partitions(key: &[u8], partitions: i32) -> [i32; 3] {
+    let of_hash = |hash: u32| hash.checked_rem(partitions.cast_unsigned()).unwrap_or(0).cast_signed();
+    [positive_murmur2(key), crc32(key), fnv1a(key)].map(of_hash)
+}
+
 fn crc32(key: &[u8]) -> u32 {
     crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32IsoHdlc, key) as u32
 }
@@ -167,6 +173,12 @@ impl Sticky {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_usual_partitions_are_those_of_other_clients() {
+        // CRC-32 gives 0xe8b7be43 for this key, and FNV-1a gives 0xe40c292c.
+        assert_eq!(usual_partitions(b"a", 1000), [partition_of_key(b"a", 1000), 907, 76]);
+    }
 
     #[test]
     fn murmur2_matches_that_of_kafka() {
